@@ -15,6 +15,8 @@ const login = { user: "operator", password: "correct horse" };
 export class Agent implements AsyncDisposable {
   /** Its configuration. Commands do not find a file of this name by themselves, so those of alarms must be complete. */
   readonly file: string;
+  /** Its first backup has all that was acknowledged before this. */
+  readonly startedAt = Date.now();
   readonly #directory: string;
   readonly #page: string;
   readonly #process: AgentProcess;

@@ -18,6 +18,7 @@ function faultsOf(stream: Partial<StreamEvidence>, evidence: Partial<Evidence> =
     streams: [{ name: "S", kind: "log", acknowledged, stored: acknowledged, isSkipReported: false, ...stream }],
     done: new Set([1, 2, 3, 4]),
     gaps: [],
+    backedUpAt: 1_100,
     failedAt: 3_100,
     recoveredAt: 3_900,
     alarms: [alarm("a", 0, 60)],
@@ -47,6 +48,11 @@ describe("the judge of three servers", () => {
       faultsOf({ stored: without(4) }, { gaps: [{ stream: "S", firstSequence: 1, lastSequence: 4 }] }),
       /lost 1/,
     );
+  });
+
+  it("lets no gap excuse a message that a backup has", () => {
+    const gaps = [{ stream: "S", firstSequence: 1, lastSequence: 3 }];
+    assert.match(faultsOf({ stored: without(1, 2, 3) }, { gaps }), /lost 1 messages \(sequences 1/);
   });
 
   it("takes a job for done only if the worker has got it", () => {

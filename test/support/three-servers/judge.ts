@@ -41,6 +41,8 @@ export interface Evidence {
   /** The ids of the messages that workers have got. */
   readonly done: ReadonlySet<number>;
   readonly gaps: readonly Gap[];
+  /** A backup began after this. No gap excuses an earlier message, which must come back. */
+  readonly backedUpAt: number;
   /** No gap excuses a message that was sent after this. */
   readonly failedAt: number;
   /** When the operator had finished. */
@@ -119,12 +121,12 @@ function isReportedSkip({ sequence, sentAt }: Acknowledged, stream: StreamEviden
   return stream.isSkipReported && sentAt > failedAt && wasUsed;
 }
 
-function isInGap({ stream, sequence, sentAt, at }: Acknowledged, { gaps, failedAt }: Evidence): boolean {
+function isInGap({ stream, sequence, sentAt, at }: Acknowledged, { gaps, backedUpAt, failedAt }: Evidence): boolean {
   const covers = (gap: Gap): boolean =>
     "from" in gap
       ? at >= gap.from && sentAt <= gap.until
       : sequence >= gap.firstSequence && sequence <= gap.lastSequence;
-  return sentAt <= failedAt && gaps.some((gap) => gap.stream === stream && covers(gap));
+  return at >= backedUpAt && sentAt <= failedAt && gaps.some((gap) => gap.stream === stream && covers(gap));
 }
 
 function mostOpenOf(alarms: readonly AlarmPeriod[]): number {

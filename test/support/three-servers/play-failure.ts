@@ -76,6 +76,7 @@ async function play(failure: Failure, version: string, installation: Installatio
     streams: await readStreams(installation),
     done: applications.done,
     gaps: transcript.told.flatMap(gapsIn),
+    backedUpAt: agent.startedAt,
     failedAt: facts.at,
     recoveredAt,
     alarms,
