@@ -22,7 +22,7 @@ import { type ClusterSight, clusterSight } from "./cluster-faults.ts";
 
 function sightOf(situation: Situation): ClusterSight {
   const request = sketchRequest({ memory, backups: [backup("ONE", 480), backup("TWO")], ...situation });
-  return clusterSight(clusterStatus(request.clusterState, request.ledger), advise(request));
+  return clusterSight(clusterStatus(request.clusterState, request.ledger), advise(request), request.ledger);
 }
 
 const memory = [remembered("ONE", ["n3"]), remembered("TWO", ["n3"]), remembered("ORDERS", three)];
@@ -61,6 +61,15 @@ describe("an alarm about the cluster", () => {
     const [alarm, ...others] = alarms.open([], 60_000);
     assert.deepEqual([alarm?.id, others], ["cluster meta meta", []]);
     assert.deepEqual(alarm?.streams?.toSorted(), ["APP/ONE", "APP/ORDERS", "APP/TWO"]);
+
+    // The servers are back, and the streams still elect their leaders.
+    const electing = [onN3("ONE", 500), onN3("TWO", 500), replicated("ORDERS", ["+n1", "+n2", "+n3"], null)];
+    const raised = alarms.open([], 60_000);
+    alarms.see(sightOf({ servers: three, streams: electing }), 80_000);
+    assert.deepEqual(idsOf(alarms.open(raised, 80_000)), ["cluster meta meta"]);
+    assert.doesNotMatch(alarms.open(raised, 80_000)[0]?.text ?? "", /do not answer/);
+    alarms.see(emptied, 100_000);
+    assert.deepEqual(idsOf(alarms.open(raised, 100_000)), ["cluster disk n3"]);
   });
 
   it("follows the state of its server, and is not raised again for that", () => {
@@ -91,6 +100,25 @@ describe("an alarm about the cluster", () => {
     assert.deepEqual(idsOf(alarms.open(raised, 100_000)), idsOf(raised));
     alarms.see(well, 101_000);
     assert.deepEqual(alarms.open(raised, 101_000), []);
+  });
+
+  it("does not begin anew for a loss whose restore is under way", () => {
+    const alarms = new ClusterAlarms();
+    alarms.see(down, 0);
+    const raised = alarms.open([], 60_000);
+    const owed = {
+      since: "2026-01-01T11:59:00Z",
+      because: "n3 was removed",
+      backup: "b",
+      created: null,
+      takenAt: "2026-01-01T11:00:00Z",
+      lastSeq: 480,
+      messages: 480,
+    };
+    const streams = [onN3("ONE", 0), onN3("TWO", 500), orders];
+    alarms.see(sightOf({ servers: three, streams, memory: [remembered("ONE", ["n3"], { owed })] }), 80_000);
+    assert.deepEqual(idsOf(alarms.open(raised, 80_000)), ["cluster server n3"]);
+    assert.deepEqual(idsOf(alarms.open(raised, 140_000)), ["cluster disk n3"]);
   });
 
   const wentBack: Alarm = {

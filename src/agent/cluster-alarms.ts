@@ -33,7 +33,11 @@ export class ClusterAlarms {
   }
 
   see(sight: ClusterSight, now = this.#clock.monotonic()): void {
-    const sinceOf = (fault: ClusterFault): number => this.#red.get(idOf(fault))?.since ?? now;
+    const sinceOf = (fault: ClusterFault): number => {
+      const known = this.#red.get(idOf(fault));
+      // When its cause is gone, a consequence gets the usual time to pass, as for an election.
+      return known === undefined || (known.fault.isConsequence && !fault.isConsequence) ? now : known.since;
+    };
     this.#red = new Map(sight.faults.map((fault) => [idOf(fault), { fault, since: sinceOf(fault) }]));
     this.#sight = sight;
     this.#seenAt = now;
@@ -51,14 +55,16 @@ export class ClusterAlarms {
    * when a probe shows that its cause is gone.
    */
   open(raised: readonly Alarm[], now = this.#clock.monotonic()): readonly Alarm[] {
-    const kept = raised.flatMap((alarm) => this.#continued(alarm));
+    const due = [...this.#red].filter(
+      ([, { fault, since }]) => !fault.isConsequence && (fault.isUrgent || now - since >= passingMs),
+    );
+    const isReplaced = due.some(([, { fault }]) => fault.subject !== "stream");
+    const kept = raised.flatMap((alarm) => this.#continued(alarm, isReplaced));
     const explained = new Set(kept.flatMap(({ streams = [] }) => streams));
-    const isNew = ({ subject, name, isConsequence }: ClusterFault): boolean =>
-      subject === "disk" ? !kept.some(isOfLoss) : !isConsequence && !(subject === "stream" && explained.has(name));
-    const added = [...this.#red]
+    const isNew = ({ subject, name }: ClusterFault): boolean =>
+      subject === "disk" ? !kept.some(isOfLoss) : !(subject === "stream" && explained.has(name));
+    const added = due
       .filter(([id, { fault }]) => isNew(fault) && !kept.some((alarm) => alarm.id === id))
-      // Lost messages do not come back by themselves.
-      .filter(([, { fault, since }]) => fault.subject === "disk" || now - since >= passingMs)
       .map(
         ([id, { fault, since }]): Alarm => ({
           id,
@@ -85,20 +91,23 @@ export class ClusterAlarms {
     return isUnclear && now - since < passingMs;
   }
 
-  #continued(alarm: Alarm): readonly Alarm[] {
+  /** `isReplaced`: the alarm of another fault is due. */
+  #continued(alarm: Alarm, isReplaced: boolean): readonly Alarm[] {
     if (this.#sight === undefined) return [alarm];
     const { faults, unknown, unsettled } = this.#sight;
-    // The servers of a loss change while its streams are restored one by one.
-    const fault = isOfLoss(alarm) ? faults.find(({ subject }) => subject === "disk") : this.#red.get(alarm.id)?.fault;
-    if (fault !== undefined) {
+    const { id, streams = [] } = alarm;
+    const worded = (fault: ClusterFault): readonly Alarm[] => {
       const words = this.#wordsOf(fault);
-      const earlier = isOfLoss(alarm) ? (alarm.streams ?? []) : [];
-      return [{ ...alarm, ...words, streams: [...new Set([...earlier, ...(words.streams ?? [])])] }];
-    }
-    // A server that is back may have lost messages, and a stream that is being restored shows no loss.
-    const isUnsettled =
-      (isOfLoss(alarm) || faults.length === 0) && alarm.streams?.some((key) => unsettled.includes(key));
-    return isUnsettled || unknown.some((thing) => idOf(thing) === alarm.id) ? [alarm] : [];
+      return [{ ...alarm, ...words, streams: [...new Set([...streams, ...(words.streams ?? [])])] }];
+    };
+    // The servers of a loss change while its streams are restored one by one.
+    const own = isOfLoss(alarm) ? faults.find(({ subject }) => subject === "disk") : this.#red.get(id)?.fault;
+    if (own !== undefined) return worded(own);
+    if (unknown.some((thing) => idOf(thing) === id)) return [alarm];
+    // A failure lasts until its streams work: they elect leaders, may prove to have lost messages, or are being restored.
+    if ((isReplaced && !isOfLoss(alarm)) || !streams.some((key) => unsettled.includes(key))) return [];
+    const left = faults.find(({ subject, name }) => subject === "server" || streams.includes(name));
+    return left === undefined || isOfLoss(alarm) ? [alarm] : worded(left);
   }
 
   #wordsOf({ subject, name, reason, advice, streams = [] }: ClusterFault): Pick<Alarm, "text" | "hint" | "streams"> {

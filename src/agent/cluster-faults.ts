@@ -1,6 +1,7 @@
 import type { Advice } from "../cluster/advice/advice.ts";
 import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
-import { streamKey } from "../cluster/state/ledger.ts";
+import { findStream, type Ledger, streamKey } from "../cluster/state/ledger.ts";
+import { isBeingRestored } from "../cluster/state/stream-losses.ts";
 import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
 
 /** What can have an alarm. A `disk` stands for all lost messages, and has the name of a server that lost some. */
@@ -12,6 +13,8 @@ export interface ClusterFault extends Pick<WatchedThing, "name" | "reason"> {
   readonly streams?: readonly string[];
   /** Another fault has the same cause, and stands for this one. */
   readonly isConsequence?: boolean;
+  /** It will not pass by itself: messages are lost, and no restore has begun. */
+  readonly isUrgent?: boolean;
 }
 
 /** What a probe shows. */
@@ -28,7 +31,7 @@ export interface ClusterSight {
  * Finds the faults of a cluster, so that one failure raises one alarm: a server stands for its streams, the meta group for
  * the servers that it lacks, and one `disk` for all streams that have lost messages. Pure.
  */
-export function clusterSight(status: ClusterStatus, advice: Advice | null): ClusterSight {
+export function clusterSight(status: ClusterStatus, advice: Advice | null, ledger: Ledger): ClusterSight {
   const keyOf = ({ account, stream }: ClusterStatus["streams"][number]): string => streamKey(account, stream);
   const things = watchedThings(status);
   const emptied = status.streams.filter((stream) => stream.emptied);
@@ -63,6 +66,10 @@ export function clusterSight(status: ClusterStatus, advice: Advice | null): Clus
           reason: first.reason,
           advice: advice ?? undefined,
           streams: emptied.map(keyOf),
+          isUrgent: emptied.some(({ account, stream }) => {
+            const known = findStream(ledger, account, stream);
+            return known === undefined || !isBeingRestored(known);
+          }),
         },
       ]
     : [];

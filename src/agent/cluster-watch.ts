@@ -100,13 +100,13 @@ export class ClusterWatch {
   async #see(clusterState: ClusterState, ledger: Ledger): Promise<void> {
     const status = clusterStatus(clusterState, ledger);
     this.#backups.wanted = status.light === "red";
-    if (!this.#backups.wanted) return this.#alarms.see(clusterSight(status, null));
+    if (!this.#backups.wanted) return this.#alarms.see(clusterSight(status, null, ledger));
     // An alarm matters most while the repository does not answer.
     const reading = this.#backups.backups(clusterState.later).catch(() => []);
     const backups = (await endsWithin(reading, backupsMs, this.#context)) ? await reading : [];
     const now = timestamp(this.#context);
     const advice = advise({ clusterState, ledger, backups, words: noWords, thresholds: defaultThresholds, now });
-    this.#alarms.see(clusterSight(status, advice));
+    this.#alarms.see(clusterSight(status, advice, ledger));
   }
 }
 

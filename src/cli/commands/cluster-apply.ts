@@ -76,6 +76,7 @@ export function registerClusterApply(parent: Command): void {
 
 async function apply(command: Command, path: string | undefined, flags: ApplyFlags): Promise<void> {
   const { planPrinter, RecoveryProgress } = await import("../output/recovery-progress.ts");
+  const { printAccepted } = await import("../output/cluster-advice.ts");
   const complete: CompleteCommand = (one, account) => forAccount(one, whereaboutsOfAccounts(command), account);
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
@@ -119,8 +120,9 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
     exitCode: ({ status }) => exitCodes[status],
     renderer: {
       eventText: (event) => {
-        if ("plan" in event) printPlan?.(event.plan, event.missing);
-        else printPlan = planPrinter(event, useColor(), flags.explain);
+        if ("plan" in event) return printPlan?.(event.plan, event.missing);
+        printAccepted(event.ledger, flags.accept);
+        printPlan = planPrinter(event, useColor(), flags.explain);
       },
       text: (outcome) => printOutcome(outcome, flags, usesSite(command), complete),
       json: (outcome) => printJson(recoveryOutcomeJson(outcome, complete)),

@@ -63,7 +63,7 @@ export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise
     },
     exitCode: ({ plan }) => (plan.complete ? ExitCode.ok : ExitCode.incomplete),
     renderer: {
-      text: (planned) => printPlan(planned, flags.explain ?? false),
+      text: (planned) => printPlan(planned, flags),
       json: ({ plan }) => printJson(clusterPlanJson(plan)),
     },
   });
@@ -71,12 +71,14 @@ export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise
 
 async function printPlan(
   { plan, facts, refused, clusterState, ledger, file }: PlannedRecovery,
-  explain: boolean,
+  { explain, accept }: RecoveryFlags,
 ): Promise<void> {
   const { advise } = await import("../../cluster/advice/advise.ts");
   const { renderBriefPlan, renderClusterPlan } = await import("../output/cluster-plan.ts");
   const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
   const { situationLine } = await import("../output/situation-line.ts");
+  const { printAccepted } = await import("../output/cluster-advice.ts");
+  printAccepted(file.before, accept);
   const advice = advise(facts);
   const notSeen = blindSpots(clusterState.later);
   if (advice !== null && !explain) {

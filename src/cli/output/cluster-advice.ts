@@ -1,4 +1,8 @@
 import type { Advice, AdvisedStep } from "../../cluster/advice/advice.ts";
+import { type Ledger, streamKey } from "../../cluster/state/ledger.ts";
+import { lossText } from "../../cluster/state/loss-text.ts";
+import { printText } from "./print-text.ts";
+import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
 
 /** The advice as lines of text: what is lost, what a person has to do, and what Relight will do. */
@@ -19,4 +23,12 @@ export function adviceLines({ losses, steps, otherwise, work, servers }: Advice)
 function stepLines(label: string, { text, command }: AdvisedStep): readonly string[] {
   const start = `  ${label}  `;
   return command ? [`${start}${text}:`, `      ${suggest([command])}`] : [`${start}${suggest(text)}`];
+}
+
+/** Says what `--accept` gives up, since nothing reports those losses afterwards. `ledger` is from before. */
+export function printAccepted(ledger: Ledger | undefined, accept: readonly string[] = []): void {
+  for (const known of ledger?.streams ?? []) {
+    if (known.loss && accept.includes(shownNames().inText(streamKey(known.account, known.name))))
+      printText(`Accepted: ${lossText(known, known.loss)}.\n`);
+  }
 }

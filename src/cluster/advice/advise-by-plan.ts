@@ -26,15 +26,16 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
   const ofSteps = asked.steps.flatMap(({ target: { account, stream } }) =>
     account === null || stream === null ? [] : [streamKey(account, stream)],
   );
+  const cause = causeOf(view, gone, missing) ?? asked.steps[0]?.why ?? asked.summary;
   const ofGone = view.streams.filter(({ dead }) => dead.some((name) => gone.includes(name))).map(({ key }) => key);
   return {
-    cause: causeOf(view, gone, missing) ?? readableTimes(asked.steps[0]?.why ?? asked.summary),
+    cause: readableTimes(cause),
     servers: gone,
     streams: [...new Set([...missing.map(({ key }) => key), ...ofGone, ...ofSteps])],
-    losses: [...removalLossTexts(view, gone), ...shortfallTexts(view, plan.steps)],
+    losses: [...removalLossTexts(view, gone), ...shortfallTexts(view, plan.steps, accept)],
     steps: [
       ...precautions(asked, canAct ? gone : []),
-      ...(isUnsaved ? [backupsStep(recovery)] : stepsOf(recovery, willAct, isSettling)),
+      ...(isUnsaved ? [backupsStep(recovery)] : stepsOf(recovery, { cause, willAct, isSettling })),
     ],
     otherwise: isUnsaved
       ? acceptStep(
@@ -74,10 +75,18 @@ const backupsStep = (recovery: DecidedRecovery): AdvisedStep => ({
 const acceptStep = (text: string, accept: readonly string[]): AdvisedStep | null =>
   accept.length === 0 ? null : { text, command: recoveryCommand("plan", { words: noWords, accept }) };
 
-function stepsOf(recovery: DecidedRecovery, willAct: boolean, isSettling: boolean): readonly AdvisedStep[] {
+interface Outlook {
+  readonly cause: string;
+  /** The command has something to do, at once or after a wait. */
+  readonly willAct: boolean;
+  /** Servers are starting, so what blocks the plan now will pass. */
+  readonly isSettling: boolean;
+}
+
+function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Outlook): readonly AdvisedStep[] {
   const { plan, accept } = recovery;
   const accepted = `the loss in ${shortNameList(accept, 3)}, which no backup can repair`;
-  const byPerson = isSettling ? [] : personSteps(plan.steps);
+  const byPerson = isSettling ? [] : personSteps(plan.steps, cause);
   if (willAct) {
     const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the loss above" : null;
     const text = given === null ? "Recover the cluster" : `Recover the cluster, and accept ${given}`;
@@ -93,12 +102,14 @@ function stepsOf(recovery: DecidedRecovery, willAct: boolean, isSettling: boolea
 }
 
 /** Steps with the same hint are told once. */
-function personSteps(steps: readonly PlanStep[]): readonly AdvisedStep[] {
+function personSteps(steps: readonly PlanStep[], cause: string): readonly AdvisedStep[] {
   const left = steps.filter(({ by, blockers }) => by === "operator" || blockers.length > 0);
   const byHint = Map.groupBy(left, ({ blockers, why }) => blockers[0]?.hint ?? why);
   const texts = [...byHint.values()].flatMap(([step]) => {
     const [blocker] = step?.blockers ?? [];
-    return step === undefined ? [] : [blocker ? `${blocker.text}. ${blocker.hint}` : step.why];
+    return step === undefined
+      ? []
+      : [blocker ? (blocker.text === cause ? blocker.hint : `${blocker.text}. ${blocker.hint}`) : step.why];
   });
   const more = texts.length - shownSteps;
   return [...texts.slice(0, shownSteps), ...(more > 0 ? [`${more} more: see ${Flag.explain}.`] : [])].map((text) => ({

@@ -33,7 +33,7 @@ export function diskLossTexts(
 ): readonly string[] {
   const disks = servers.length === 1 ? "that disk" : "those disks";
   const onlyThere = (streams: readonly StreamHealth[]): string =>
-    `${namesOf(streams)} ${streams.length === 1 ? "is" : "are"} only on ${nameList(servers)}`;
+    `${namesOf(streams)} ${streams.length === 1 ? "is" : "are"} only on ${nameList(servers.filter((name) => streams.some(({ group }) => group?.includes(name) ?? true)))}`;
   const stopped = shared.filter(({ kind }) => kind === "below-quorum");
   const lack = view.request.backups.length === 0 ? "Relight has found no backups" : "in no backup";
   return [
@@ -68,17 +68,31 @@ export function removalLossTexts(view: View, servers: readonly string[]): readon
   return diskLossTexts(view, servers, { saved: [], unsaved: [], shared: [], ...groups });
 }
 
+/** A loss that is accepted gets no report afterwards, so more of those are told in full. */
+const shownAccepted = 12;
+
 /** What streams have lost already, and how far the restores among `steps` reach. Pure. */
-export function shortfallTexts(view: View, steps: readonly PlanStep[]): readonly string[] {
+export function shortfallTexts(
+  view: View,
+  steps: readonly PlanStep[],
+  accept: readonly string[] = [],
+): readonly string[] {
   const missing = shortfalls(view);
-  const rest = missing.slice(shownStreams);
+  const { accepted = [], others = [] } = Object.groupBy(missing, ({ key }) =>
+    accept.includes(key) ? "accepted" : "others",
+  );
+  const shown = [...accepted.slice(0, shownAccepted), ...others.slice(0, shownStreams)];
+  const rest = missing.filter((one) => !shown.includes(one));
   const restores = steps.filter(({ kind, target }) => {
     return kind === "restore" && missing.some(({ key }) => key === `${target.account}/${target.stream}`);
   });
   const [oldest] = restores.flatMap((step) => step.arguments.takenAt ?? []).sort();
+  const restored = namesOf(restores.map(({ target }) => ({ key: `${target.account}/${target.stream}` })));
   return [
-    ...missing.slice(0, shownStreams).map(({ text }) => `${readableTimes(text)}.`),
+    ...shown.map(({ text }) => `${readableTimes(text)}.`),
     ...(rest.length > 0 ? [`Also: ${namesOf(rest)}.`] : []),
-    ...(oldest ? [`The backup of ${timeText(oldest)} comes back. What came between it and the loss stays lost.`] : []),
+    ...(oldest
+      ? [`Backups bring ${restored} back as of ${timeText(oldest)}. What came between then and the loss stays lost.`]
+      : []),
   ];
 }

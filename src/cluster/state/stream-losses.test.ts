@@ -63,6 +63,12 @@ describe("a stream that went back", () => {
     assert.match(skippedText(found?.loss, 60) ?? "", /^consumer work was ahead .* sequences 361 to 460$/);
   });
 
+  it("RG-08: does not count the finished jobs of a queue as lost", () => {
+    const done = { at: 5, firstSeq: 401, lastSeq: 400, lastAt: -1, isRestarted: false, changes: queue };
+    const { ledger } = story(done, { ...drained, at: 30, firstSeq: 311, lastSeq: 310, lastAt: 28 });
+    assert.equal(ledger.streams[0]?.loss?.firstSeq, 311);
+  });
+
   it("RG-08: is read only after a restart, and keeps its baseline until that has worked", () => {
     const { ledger } = story();
     const needsCheck = (moment: Moment): boolean => {

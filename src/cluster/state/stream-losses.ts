@@ -86,7 +86,7 @@ function lossAfter(comparison: Comparison): StreamLoss | undefined {
   return withConsumers(comparison, {
     ...found,
     isCertain: found.isCertain || isCertain,
-    firstSeq: firstLost(found, seen, state, continuity),
+    firstSeq: firstLost(found, comparison, state, continuity),
     until: earliest([found.until, continuity?.reused?.time]),
   });
 }
@@ -146,7 +146,7 @@ function newLoss({ ledger, known, seen, probe }: Comparison, lastSeq: number): S
 /** Limits remove old messages later, so the first answer stays. Only another loss lowers it. */
 function firstLost(
   { firstSeq }: StreamLoss,
-  { config }: ObservedStream,
+  { known, seen: { config } }: Comparison,
   state: StreamCounters,
   continuity: Continuity | null,
 ): number | null {
@@ -154,7 +154,9 @@ function firstLost(
   if (continuity === null) return null;
   // What a queue lacks before its first newer message was most likely consumed.
   const isQueue = isKnown(config) && config.retention !== "limits";
-  return isQueue && continuity.reused ? continuity.reused.seq : continuity.keptSeq + 1;
+  if (!isQueue) return continuity.keptSeq + 1;
+  const oldestJob = Math.min(known.counters?.firstSeq ?? 0, state.lastSeq + 1);
+  return continuity.reused?.seq ?? Math.max(continuity.keptSeq + 1, oldestJob);
 }
 
 /** Notes the consumers that had got lost messages, and did not go back with the stream. */

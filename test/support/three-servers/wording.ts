@@ -35,7 +35,7 @@ const handworks: readonly (readonly [RegExp, Handwork])[] = [
 const conditions: readonly (readonly [RegExp, Condition])[] = [
   // No failure of the soak was intended, and there are always backups.
   [/^If .*\b(?:intended|meant|on purpose)\b|^If there is no backup/, "never"],
-  [/^If .* will never return|^See the other way/, "the name is lost"],
+  [/^If .* will never return|^See what else/, "the name is lost"],
   [/^After a start with an empty store/, "a store was emptied"],
   [/^Then look again/, "the name is kept"],
 ];
