@@ -185,7 +185,10 @@ describe("the agent's configuration", () => {
     [`${head}identity: "C:\\backups\\new"\n`, /^3:11: .* needs single quotes/],
     ["{\\rtf1\\ansi server: x}", /^1:1: this file is rich text/],
     [`${head}retension:\n`, '3:1: there is no key "retension"; did you mean "retention"?'],
-    [`${head}cron: 1 2 3 4 5\n`, '3:1: "cron" belongs below "backup", "verify", "verify replicas", "drill" or "retention"'],
+    [
+      `${head}cron: 1 2 3 4 5\n`,
+      '3:1: "cron" belongs below "backup", "verify", "verify replicas", "drill" or "retention"',
+    ],
     [`${head}backup:\n  every: 5\n  evry: 1m`, '4:10: "5" needs a unit: s, m, h or d', /^5:3: .*did you mean "every"/],
     [
       `${head}backup:\n  cron: 61 * * * *\n`,
