@@ -1,8 +1,9 @@
 import type { Advice } from "../cluster/advice/advice.ts";
 import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
-import { findStream, type Ledger, streamKey } from "../cluster/state/ledger.ts";
+import { findStream, type Ledger } from "../cluster/state/ledger.ts";
 import { isBeingRestored } from "../cluster/state/stream-losses.ts";
 import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
 
 /** What can have an alarm. A `disk` stands for all lost messages, and has the name of a server that lost some. */
 export interface ClusterFault extends Pick<WatchedThing, "name" | "reason"> {
@@ -32,51 +33,57 @@ export interface ClusterSight {
  * the servers that it lacks, and one `disk` for all streams that have lost messages. Pure.
  */
 export function clusterSight(status: ClusterStatus, advice: Advice | null, ledger: Ledger): ClusterSight {
-  const keyOf = ({ account, stream }: ClusterStatus["streams"][number]): string => streamKey(account, stream);
   const things = watchedThings(status);
-  const emptied = status.streams.filter((stream) => stream.emptied);
   // A blocked stream has an alarm of its own.
-  const elsewhere = new Set([...emptied, ...status.streams.filter(({ state }) => state === "blocked")].map(keyOf));
+  const elsewhere = new Set(status.streams.filter(({ emptied, state }) => emptied || state === "blocked").map(keyOf));
   const red = things.filter(
     ({ subject, name, light }) => light === "red" && !(subject === "stream" && elsewhere.has(name)),
   );
-  const isAdvised = ({ subject, name }: WatchedThing): boolean =>
-    subject === "meta" || (subject === "server" ? advice?.servers : advice?.streams)?.includes(name) === true;
-  const advised = advice === null ? [] : red.filter(isAdvised);
-  const streams = advised.flatMap(({ subject, name }) => (subject === "stream" ? [name] : []));
-  const faults = red.map((thing): ClusterFault => {
-    const { subject, name, reason } = thing;
-    if (advice === null || !advised.includes(thing)) return { subject, name, reason };
-    // Streams in trouble without a failed server may each have a cause of their own.
-    if (
-      subject === "stream" &&
-      advice.servers.length === 0 &&
-      advised[0]?.subject === "stream" &&
-      advice.streams.length > 1
-    )
-      return { subject, name, reason };
-    return { subject, name, reason, advice, streams, isConsequence: thing !== advised[0] };
-  });
-  const [first] = emptied;
-  const loss: readonly ClusterFault[] = first
-    ? [
-        {
-          subject: "disk",
-          name: first.leader ?? "unknown",
-          reason: first.reason,
-          advice: advice ?? undefined,
-          streams: emptied.map(keyOf),
-          isUrgent: emptied.some(({ account, stream }) => {
-            const known = findStream(ledger, account, stream);
-            return known === undefined || !isBeingRestored(known);
-          }),
-        },
-      ]
-    : [];
   return {
     isCluster: status.servers.length > 1,
-    faults: [...loss, ...faults],
+    faults: [...lossFaults(status, advice, ledger), ...outageFaults(red, advice)],
     unknown: things.filter(({ light }) => light === "unknown"),
     unsettled: status.streams.filter(({ light }) => light !== "green").map(keyOf),
   };
+}
+
+/** None, or one for all streams. */
+function lossFaults({ streams }: ClusterStatus, advice: Advice | null, ledger: Ledger): readonly ClusterFault[] {
+  const emptied = streams.filter((stream) => stream.emptied);
+  const [first] = emptied;
+  if (first === undefined) return [];
+  const isUrgent = emptied.some(({ account, stream }) => {
+    const known = findStream(ledger, account, stream);
+    return known === undefined || !isBeingRestored(known);
+  });
+  const { leader, reason } = first;
+  return [
+    {
+      subject: "disk",
+      name: leader ?? "unknown",
+      reason,
+      advice: advice ?? undefined,
+      streams: emptied.map(keyOf),
+      isUrgent,
+    },
+  ];
+}
+
+/** `red` has the meta group first, then servers, then streams. So the first that the advice is about is the cause. */
+function outageFaults(red: readonly WatchedThing[], advice: Advice | null): readonly ClusterFault[] {
+  const advised = advice === null ? [] : withOneCause(red, advice);
+  const streams = advised.flatMap(({ subject, name }) => (subject === "stream" ? [name] : []));
+  return red.map((thing) => {
+    const { subject, name, reason } = thing;
+    if (advice === null || !advised.includes(thing)) return { subject, name, reason };
+    return { subject, name, reason, advice, streams, isConsequence: thing !== advised[0] };
+  });
+}
+
+function withOneCause(red: readonly WatchedThing[], { servers, streams }: Advice): readonly WatchedThing[] {
+  const advised = red.filter(
+    ({ subject, name }) => subject === "meta" || (subject === "server" ? servers : streams).includes(name),
+  );
+  // Without a failed server or meta group, each stream may have a cause of its own.
+  return advised[0]?.subject === "stream" && servers.length === 0 && streams.length > 1 ? [] : advised;
 }
