@@ -14,6 +14,9 @@ const shareEveryMs = 5 * 60_000;
 /** A probe waits no longer for the repository, whose store may be down too. */
 const repositoryMs = 10_000;
 
+const lossesOf = ({ streams }: Ledger): readonly string[] =>
+  streams.filter(({ loss }) => loss?.isCertain).map(({ account, name }) => streamKey(account, name));
+
 type LedgerContext = Pick<JobContext, "repository" | "report" | "signal" | "clock">;
 
 /**
@@ -70,9 +73,12 @@ export class AgentLedger {
       "file",
       async () => await mergeLedgerFile(await findLedgerPath(this.#cluster), clusterState),
     );
+    const before = lossesOf(this.#last);
     this.#isInFile = inFile !== undefined;
     this.#last = inFile ?? mergeLedger(this.#last, clusterState);
-    if (inFile && this.#hasTakenOver) this.#share(inFile);
+    // A restore from another host can look like a loss. Its record tells, and must be read before an alarm is raised.
+    if (lossesOf(this.#last).some((key) => !before.includes(key))) this.#last = await this.read();
+    if (inFile && this.#hasTakenOver) this.#share(this.#last);
     return this.#last;
   }
 
@@ -84,8 +90,7 @@ export class AgentLedger {
   /** A recovery on another host must learn of a loss at once. */
   #share(ledger: Ledger): void {
     const { repository, clock } = this.#context;
-    const lost = ledger.streams.filter(({ loss }) => loss?.isCertain);
-    const losses = lost.map(({ account, name }) => streamKey(account, name)).join(" ");
+    const losses = lossesOf(ledger).join(" ");
     if (this.#shared?.losses === losses && clock.monotonic() - this.#shared.at <= shareEveryMs) return;
     this.#begin(async () => {
       await shareLedger(repository, ledger);

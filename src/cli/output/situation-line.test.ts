@@ -56,7 +56,7 @@ describe("the situation in one line", () => {
   it("names the steps when backups have everything", () => {
     assert.equal(
       lineOf({ ...lost, backups: [backup("ONE")] }, true),
-      "n3 is down: 1 stream is gone, 1 is short of a replica. Relight will remove n3 and restore 1 stream from backups. Nothing that Relight knows of would be lost.",
+      "n3 is down: 1 stream is gone, 1 is short of a replica. Relight will remove n3 and restore 1 stream from backups. The backups have all that Relight has seen.",
     );
   });
 

@@ -113,5 +113,8 @@ function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, l
       : []),
   ];
   if (losses.length > 0) return losses.join(". ");
-  return outlook === "wait" ? "Waiting loses no stored message" : "Nothing that Relight knows of would be lost";
+  if (outlook === "wait") return "Waiting loses no stored message";
+  return restores.length > 0
+    ? "The backups have all that Relight has seen"
+    : "Nothing that Relight knows of would be lost";
 }

@@ -31,16 +31,21 @@ export function diskLossTexts(
   servers: readonly string[],
   { saved, unsaved, shared }: ExposedStreams,
 ): readonly string[] {
-  const disks = servers.length === 1 ? "that disk" : "those disks";
+  const homesOf = (streams: readonly StreamHealth[]): readonly string[] =>
+    servers.filter((name) => streams.some(({ group }) => group?.includes(name) ?? true));
+  const disksOf = (streams: readonly StreamHealth[]): string =>
+    homesOf(streams).length === 1 ? "that disk" : "those disks";
   const onlyThere = (streams: readonly StreamHealth[]): string =>
-    `${namesOf(streams)} ${streams.length === 1 ? "is" : "are"} only on ${nameList(servers.filter((name) => streams.some(({ group }) => group?.includes(name) ?? true)))}`;
+    `${namesOf(streams)} ${streams.length === 1 ? "is" : "are"} only on ${nameList(homesOf(streams))}`;
   const stopped = shared.filter(({ kind }) => kind === "below-quorum");
   const lack = view.request.backups.length === 0 ? "Relight has found no backups" : "in no backup";
   return [
-    ...(saved.length > 0 ? [`${onlyThere(saved)}. Without ${disks}, ${afterBackupText(view, saved)}.`] : []),
+    ...(saved.length > 0 ? [`${onlyThere(saved)}. Without ${disksOf(saved)}, ${afterBackupText(view, saved)}.`] : []),
     ...(unsaved.length > 0 ? [`${onlyThere(unsaved)}, and ${lack}.`] : []),
     ...(stopped.length > 0
-      ? [`No quorum: ${namesOf(stopped)}. Without ${disks}, the last messages before the failure may be lost.`]
+      ? [
+          `No quorum: ${namesOf(stopped)}. Without the disks of ${nameList(homesOf(stopped))}, the last messages before the failure may be lost.`,
+        ]
       : []),
   ];
 }

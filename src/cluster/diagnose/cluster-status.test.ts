@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import { before, remembered } from "../../../test/support/sketch-situation.ts";
+import { before, remembered, replicated, sketchRequest } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
-import type { ObservedConsumer, Probe } from "../state/cluster-state.ts";
+import type { ObservedConsumer, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import { clusterStatus, isPlainlyHealthy, vanishedStreams } from "./cluster-status.ts";
+import { clusterStatus, isPlainlyHealthy, vanishedStreams, withStreamsMadeAgain } from "./cluster-status.ts";
+import { replicaDifferences } from "./replica-differences.ts";
 
 const three = ["n1", "n2", "n3"];
 const good = sketchStream("GOOD", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
@@ -65,6 +66,34 @@ describe("clusterStatus", () => {
     assert.match(emptied?.reason ?? "", /^APP\/ONE lost sequences 1 to 500, /);
     // One probe alone may see it while it passes.
     assert.equal(clusterStatus(sketchClusterState(probe, null), ledger).streams[0]?.light, "yellow");
+  });
+
+  it("is red if every stream was created again, but not if only some were", () => {
+    const anew = (name: string) => replicated(name, ["+n1"], "n1", { created: "2026-01-01T11:00:00Z", lastSeq: 7 });
+    const lightOf = (...streams: ObservedStream[]): string => {
+      const memory = streams.map(({ name }) => remembered(name, ["n1"]));
+      const { clusterState, ledger } = sketchRequest({ servers: ["n1", "n2", "n3"], streams, memory });
+      return withStreamsMadeAgain(clusterStatus(clusterState, ledger), ledger, clusterState).light;
+    };
+    assert.deepEqual(
+      [
+        lightOf(anew("A"), anew("B")),
+        lightOf(anew("A")),
+        lightOf(anew("A"), anew("B"), replicated("C", ["+n1"], "n1")),
+      ],
+      ["red", "green", "green"],
+    );
+  });
+
+  it("takes no job that is in flight in both probes for a difference between replicas", () => {
+    const queueAt = (lastSeq: number, firstSeq: number): ObservedStream => {
+      const drained = { messages: 0, bytes: 0, firstSeq: lastSeq + 1, lastSeq, deleted: 0 };
+      const states = { n1: drained, n2: { ...drained, messages: 1, bytes: 9, firstSeq } };
+      const replicas = Object.entries(states).map(([server, state]) => ({ server, state, lost: 0, leader: "n1" }));
+      return replicated("JOBS", ["+n1", "+n2"], "n1", { state: drained, replicas });
+    };
+    const count = (later: ObservedStream): number => replicaDifferences(queueAt(100, 100), later).length;
+    assert.deepEqual([queueAt(140, 140), queueAt(140, 100), queueAt(100, 100)].map(count), [0, 1, 1]);
   });
 
   it("puts the worst first, with the servers' own reports", () => {

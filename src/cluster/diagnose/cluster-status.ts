@@ -183,6 +183,20 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
   return [...gone, ...unlisted];
 }
 
+/**
+ * The status with streams in red that were all created again, as by applications after every disk was lost. One such
+ * stream is an ordinary deploy. Pure.
+ */
+export function withStreamsMadeAgain(status: ClusterStatus, ledger: Ledger, clusterState: ClusterState): ClusterStatus {
+  const signs = regressions(ledger, clusterState).filter(({ kind }) => kind === "created-anew");
+  if (signs.length < 2 || signs.length < status.streams.length) return status;
+  const streams = status.streams.map((one): StreamStatus => {
+    const sign = signs.find(({ account, stream }) => account === one.account && stream === one.stream);
+    return sign ? { ...one, light: "red", reason: `${sign.text}; ${one.reason}` } : one;
+  });
+  return { ...status, light: "red", streams };
+}
+
 interface MetaVerdict {
   readonly light: Light;
   readonly state: "healthy" | "short" | "no-leader" | "unknown";

@@ -77,6 +77,8 @@ function lastingDifference(
   const { state: now } = replica;
   if (Math.min(own.lastSeq, now.lastSeq) > leader.state.lastSeq) return "further";
   if (now.lastSeq !== leader.state.lastSeq || own.lastSeq !== its.lastSeq || expiresLate(replica, leader)) return null;
+  // Neither has a message of the first probe left, as in a busy queue. An equal gap is then chance.
+  if (now.lastSeq > own.lastSeq && Math.min(now.firstSeq, leader.state.firstSeq) > own.lastSeq) return null;
   // If the gap changes, messages are just on their way.
   return (
     counters.find((name) => {

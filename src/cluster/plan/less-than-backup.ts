@@ -93,7 +93,7 @@ function judge(
   const health = view.streamsByKey.get(key) ?? null;
   const known = view.memory.get(key);
   const overwritten = counted.find((one) => health?.seen && beganAgain(health.seen, one));
-  const backup = overwritten ?? counted.find(({ isOfOpenLoss }) => isOfOpenLoss) ?? counted[0];
+  const backup = overwritten ?? counted[0];
   if (backup === undefined) return [];
   const taken = `the backup of ${timeText(backup.takenAt)} has sequences up to ${backup.lastSeq}`;
   const found = { account, name, key, health, backup };
@@ -112,11 +112,6 @@ function judge(
   const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);
   if (overwritten && state.lastSeq >= backup.lastSeq && reusesSequences(state, backup.trace)) {
     return [{ ...found, same, text: `${key} began again: ${taken}, and the stream has newer messages under them` }];
-  }
-  if (backup.isOfOpenLoss && state.lastSeq >= backup.lastSeq) {
-    return [
-      { ...found, same, text: `${key} went back: ${taken}, and the stream has newer messages under some of them` },
-    ];
   }
   // A replica that is still being copied, or that leads for a moment, may hold less than another one.
   const states = [state, ...knownOr(seen.replicas, []).map((replica) => replica.state)];

@@ -50,10 +50,9 @@ describe("the plan for a stream that went back", () => {
       assert.deepEqual(steps(request(backups)), ["ask:lost:APP/ORDERS"]);
   });
 
-  it("CP-119: merges a backup whose loss only the repository knows", () => {
-    const unaware = (old: UsableBackup) => ({ ...request([old, saved(410, 45)]), ledger: emptyLedger });
-    assert.deepEqual(steps(unaware({ ...saved(360, -10), isOfOpenLoss: true })), ["up to 360, follow, 0 blockers"]);
-    assert.deepEqual(steps(unaware(saved(360, -10))), []);
+  it("CP-119: merges no backup only because the repository has its loss open: a run may have restored it since", () => {
+    const backups = [{ ...saved(360, -10), isOfOpenLoss: true }, saved(410, 45)];
+    assert.deepEqual(steps({ ...request(backups), ledger: emptyLedger }), []);
   });
 
   it("CP-119: does not delete the newer messages after a merge was killed", () => {

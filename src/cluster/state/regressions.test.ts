@@ -83,6 +83,21 @@ describe("signs that something was lost", () => {
     assert.deepEqual([withFollowerOf("n1"), withFollowerOf(null)], [["created-anew true"], ["created-anew false"]]);
   });
 
+  it("RG-03: a new stream is certain also if it has grown between the probes, and the ledger has both", () => {
+    const at = (lastSeq: number) => [replicated("ONE", ["+n1"], "n1", { created: "2026-01-01T11:00:00Z", lastSeq })];
+    const { clusterState, ledger } = sketchRequest({
+      servers: three,
+      memory,
+      streams: at(20),
+      earlier: (probe) => ({ ...probe, accounts: probe.accounts.map((account) => ({ ...account, streams: at(7) })) }),
+    });
+    const found = regressions(mergeLedger(ledger, clusterState), clusterState);
+    assert.deepEqual(
+      found.map(({ kind, certain }) => [kind, certain]),
+      [["created-anew", true]],
+    );
+  });
+
   it("RG-04: a stream counts as gone only if the inventory is complete", () => {
     const blind: Situation["later"] = (probe) => ({
       ...probe,

@@ -108,7 +108,7 @@ function compare(
   comparison: Comparison,
   sign: (kind: Regression["kind"], text: string, certain: boolean, consumer?: string) => void,
 ): void {
-  const { known, seen } = comparison;
+  const { known, seen, probe } = comparison;
   const name = streamKey(known.account, known.name);
   const state = knownOr(seen.state, null);
   const led = knownOr(seen.leader, null) !== null;
@@ -125,7 +125,9 @@ function compare(
     sign(state.messages === 0 ? "emptied" : "went-back", pendingText(known, known.owed), certain);
     return;
   }
-  const less = last !== null && state !== null && state.lastSeq < last.counters.lastSeq;
+  // While publishers write, the first of two probes has less than the ledger has from the second.
+  const less =
+    last !== null && state !== null && state.lastSeq < last.counters.lastSeq && probe.takenAt >= last.countersAt;
   const loss = compareStates(asState(baseline), { ...asState(state), isOther: !isSameStream(known, seen) && !less });
   if (loss === "created-anew") {
     const held = `${name} held sequences up to ${known.counters?.lastSeq ?? "?"} on ${known.countersAt ?? known.seenAt}`;

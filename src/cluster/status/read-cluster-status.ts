@@ -8,7 +8,13 @@ import { advise } from "../advice/advise.ts";
 import { type ClusterSession, observersOf } from "../apply/cluster-session.ts";
 import { findBackups } from "../apply/find-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
-import { type ClusterStatus, clusterStatus, isPlainlyHealthy, vanishedStreams } from "../diagnose/cluster-status.ts";
+import {
+  type ClusterStatus,
+  clusterStatus,
+  isPlainlyHealthy,
+  vanishedStreams,
+  withStreamsMadeAgain,
+} from "../diagnose/cluster-status.ts";
 import type { MirrorPair } from "../diagnose/differing-mirrors.ts";
 import { mirrorPairs } from "../diagnose/differing-mirrors.ts";
 import { type Examination, examine } from "../doctor/examine.ts";
@@ -16,7 +22,7 @@ import { checkLedger } from "../ledger/open-ledger.ts";
 import { monitoringPorts } from "../observe/describe-servers.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
-import type { ClusterState } from "../state/cluster-state.ts";
+import { type ClusterState, clusterStateOf } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
@@ -75,11 +81,17 @@ export async function readClusterStatus(request: StatusRequest): Promise<ReadSta
   const sources = isCluster ? await withoutFailing(request.openBackups(session), request) : undefined;
   const memory = await openClusterMemory(ledger, session, onNotice, sources?.repository);
   const known = session.system ? memory.before : undefined;
+  // Without the repository, the ledger may be that of another cluster with the same names.
+  const judged = (status: ClusterStatus, clusterState: ClusterState): ClusterStatus =>
+    known && sources?.repository ? withStreamsMadeAgain(status, known, clusterState) : status;
   // Without its account's credential, only a second probe shows whether a mirror is ahead.
   const isUnsure = ({ mirror, origin }: MirrorPair): boolean =>
     mirror.answer.kind === "not-asked" && lastOf(mirror) > lastOf(origin);
   const enough = (first: ClusterState["later"]): boolean =>
-    once || (isPlainlyHealthy(first, known) && !mirrorPairs(first).some(isUnsure));
+    once ||
+    (isPlainlyHealthy(first, known) &&
+      !mirrorPairs(first).some(isUnsure) &&
+      judged(clusterStatus(clusterStateOf(first)), clusterStateOf(first)).light !== "red");
   const clusterState = await readClusterState({
     ...observersOf(session),
     ledger: known,
@@ -92,13 +104,13 @@ export async function readClusterStatus(request: StatusRequest): Promise<ReadSta
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
   const mirrors = await compareMirrors(clusterState, { ...observersOf(session), signal });
-  const status = clusterStatus(clusterState, known, vanished, mirrors);
+  const status = judged(clusterStatus(clusterState, known, vanished, mirrors), clusterState);
   if (!isCluster || status.light === "green" || clusterState.earlier === null)
     return { status, clusterState, advice: null };
   const found = sources && (await withoutFailing(findBackups(sources.backups, sources.repository), request));
   const advice = advise({
     clusterState,
-    ledger: merged ?? mergeLedger(emptyLedger, clusterState),
+    ledger: merged ?? mergeLedger(known ?? emptyLedger, clusterState),
     backups: found ? (await usableBackups(found, clusterState.later, { signal })).backups : [],
     words: noWords,
     thresholds: defaultThresholds,
