@@ -36,9 +36,15 @@ export function clusterSight(status: ClusterStatus, advice: Advice | null, ledge
   const things = watchedThings(status);
   // A blocked stream has an alarm of its own.
   const elsewhere = new Set(status.streams.filter(({ emptied, state }) => emptied || state === "blocked").map(keyOf));
-  const red = things.filter(
-    ({ subject, name, light }) => light === "red" && !(subject === "stream" && elsewhere.has(name)),
-  );
+  // Probes list a removed server once more. Its silence is meant.
+  const removed = ledger.servers
+    .filter(({ removedAt, missedAt }) => removedAt !== null && missedAt)
+    .map(({ name }) => name);
+  const isLeftOut = ({ subject, name }: WatchedThing): boolean =>
+    subject === "stream"
+      ? elsewhere.has(name)
+      : subject === "server" && removed.includes(name) && !status.meta.down.includes(name);
+  const red = things.filter((thing) => thing.light === "red" && !isLeftOut(thing));
   return {
     isCluster: status.servers.length > 1,
     faults: [...lossFaults(status, advice, ledger), ...outageFaults(red, advice)],

@@ -48,7 +48,9 @@ export interface DecidedRecovery extends Decisions {
 export function recoveryCommand(verb: "plan" | "apply", { words, accept }: Decisions): SuggestedCommand {
   const { gone, released, restore, ifExists, drain, withoutSpare } = words;
   const typed = [...(withoutSpare ? [Flag.withoutSpare] : []), ...(verb === "apply" ? [Flag.yes] : [])];
-  return suggested`relight cluster ${verb} --gone ${gone} --drain ${drain} --allow-loss ${released} --restore ${restore} --if-exists ${ifExists} --accept ${accept} ${{ typed }}`;
+  const command = verb === "plan" ? suggested`relight cluster plan` : suggested`relight cluster apply`;
+  const flags = suggested`--gone ${gone} --drain ${drain} --allow-loss ${released} --restore ${restore} --if-exists ${ifExists} --accept ${accept} ${{ typed }}`;
+  return { words: [...command.words, ...flags.words], behind: [] };
 }
 
 /** Steps as running text. `typed`: the flags that their commands lack. */

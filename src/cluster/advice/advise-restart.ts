@@ -7,7 +7,7 @@ import { memoryOfServer } from "../plan/missing-servers.ts";
 import { serversWithoutTheirStreams } from "../plan/plan-lost-memory.ts";
 import type { View } from "../plan/view.ts";
 import { type Advice, type AdvisedStep, recoveryCommand, statusCommand } from "./advice.ts";
-import { decide, withRestores } from "./decide.ts";
+import { decide, shortfalls, withRestores } from "./decide.ts";
 import { diskLossTexts, shortfallTexts } from "./loss-texts.ts";
 
 /** Members of the cluster that do not answer, have JetStream off, or have forgotten their streams. Pure. */
@@ -41,9 +41,15 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
   const isUnknown = !view.inventoryComplete && failed.some((server) => !memoryOfServer(view, server).young);
   const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot see"] : [])];
   const words = withRestores(view, { ...view.request.words, gone: [], released: [] }, keysOf(alone));
-  const isRestored = irreplaceable.length === 0 && saved.length > 0 && unsaved.length === 0;
+  // A server that has returned before the others may have lost streams already.
+  const lost = shortfalls(view).flatMap(({ key, mayBeMeant }) => (mayBeMeant ? [] : [key]));
+  const restored = [...new Set([...keysOf(saved), ...(view.request.backups.length > 0 ? lost : [])])];
+  const isRestored = irreplaceable.length === 0 && restored.length > 0 && unsaved.length === 0;
   const last: AdvisedStep = isRestored
-    ? { text: "After a start with an empty store, run", command: recoveryCommand("apply", { words, accept: [] }) }
+    ? {
+        text: lost.length > 0 ? "Then run" : "After a start with an empty store, run",
+        command: recoveryCommand("apply", { words, accept: [] }),
+      }
     : { text: "Then look again", command: statusCommand };
   return {
     cause: causeOf(failed),
@@ -52,7 +58,7 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
     losses: [...diskLossTexts(view, servers, { saved, unsaved, shared }), ...shortfallTexts(view, [])],
     steps: [...startSteps(failed), emptyStartStep(view, failed, irreplaceable), last],
     otherwise: replacementStep(view, failed),
-    work: isRestored ? `restore ${shortNameList(keysOf(saved), 3)}, and keep newer messages` : null,
+    work: isRestored ? `restore ${shortNameList(restored, 3)}, and keep newer messages` : null,
     recovery: null,
   };
 }

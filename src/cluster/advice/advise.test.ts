@@ -99,6 +99,15 @@ describe("the next step", () => {
     );
   });
 
+  it("CP-133: keeps that command while another server is still down", () => {
+    const streams = [
+      replicated("AUDIT", ["+n3"], "n3", { lastSeq: 7 }),
+      replicated("ORDERS", ["+n1", "-n2", "+n3"], "n1"),
+    ];
+    const advice = adviceFor({ ...emptied, servers: ["n1", "!n2", "n3"], streams });
+    assert.deepEqual([advice.servers, commandsOf(advice)], [["n2"], [merge]]);
+  });
+
   it("CP-133: has that command already while a server is still starting", () => {
     const health = { ok: false, errors: ["JetStream is not current with the meta leader"] };
     const advice = adviceFor({ ...emptied, server: { n3: { health } } });

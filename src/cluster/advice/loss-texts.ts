@@ -50,6 +50,10 @@ export function diskLossTexts(
   ];
 }
 
+/** The backup of an idle stream may be much older than the others, so its time is not theirs. */
+const backupText = (streams: number, oldest: string): string =>
+  streams === 1 ? `the backup of ${timeText(oldest)}` : `their last backups (the oldest of ${timeText(oldest)})`;
+
 /** "what came after the backup of 2027-01-01 10:00:00 UTC is lost: at least 20 messages" */
 function afterBackupText(view: View, streams: readonly StreamHealth[]): string {
   const coverages = streams.map(({ account, name }) => coverageOf(view, account, name));
@@ -59,7 +63,7 @@ function afterBackupText(view: View, streams: readonly StreamHealth[]): string {
     0,
   );
   const amount = lacking > 0 ? `: at least ${countText(lacking, "message")}` : "";
-  return `what came after the backup of ${timeText(oldest)} is lost${amount}`;
+  return `what came after ${backupText(streams.length, oldest)} is lost${amount}`;
 }
 
 /** What the removal of `servers` gives up. Pure. */
@@ -97,7 +101,9 @@ export function shortfallTexts(
     ...shown.map(({ text }) => `${readableTimes(text)}.`),
     ...(rest.length > 0 ? [`Also: ${namesOf(rest)}.`] : []),
     ...(oldest
-      ? [`Backups bring ${restored} back as of ${timeText(oldest)}. What came between then and the loss stays lost.`]
+      ? [
+          `Backups bring ${restored} back. What came between ${backupText(restores.length, oldest)} and the loss stays lost.`,
+        ]
       : []),
   ];
 }

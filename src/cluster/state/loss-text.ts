@@ -32,7 +32,9 @@ function windowText(from: string, until: string): string {
 /** What a person has to do after a merge that raised the newer sequences `by` so much. null: nothing. Pure. */
 export function skippedText(loss: StreamLoss | undefined, by = 0): string | null {
   if (!loss?.consumers?.length) return null;
-  const which = sequencesText(loss.firstSeq && loss.firstSeq + by, loss.lastSeq + by);
+  // The consumer may have gone on after the last probe, so only the least end is known.
+  const from = loss.firstSeq === null ? "" : ` from ${groupDigits(loss.firstSeq + by)} on,`;
+  const which = `the sequences${from} at least up to ${groupDigits(loss.lastSeq + by)}`;
   return `${whoWasAhead(loss.consumers, Number.POSITIVE_INFINITY)} and may have skipped new messages: check ${which}`;
 }
 

@@ -60,7 +60,10 @@ describe("a stream that went back", () => {
       "APP/ORDERS lost sequences 301 to 400, and perhaps more from 2026-01-01 12:00:00 to 12:00:20 UTC; " +
         "consumer work was ahead and may skip new messages",
     );
-    assert.match(skippedText(found?.loss, 60) ?? "", /^consumer work was ahead .* sequences 361 to 460$/);
+    assert.match(
+      skippedText(found?.loss, 60) ?? "",
+      /^consumer work was ahead .* sequences from 361 on, at least up to 460$/,
+    );
   });
 
   it("RG-08: does not count the finished jobs of a queue as lost", () => {

@@ -52,7 +52,7 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState, f
   // A backup refuses a directory that an earlier repair has used.
   const time = later.takenAt.replace(/[-:]|\.\d+/g, "");
   const backUp = (label: string): string =>
-    shellCommand`relight stream backup ${stream} ./${stream}-${label}-${time} ${own}`;
+    shellCommand`relight stream backup ${stream} ./${stream}-${label}-${time} ${{ typed: own.typed }}`;
   const salvage = `Before anything else, back up what can be read: ${backUp("damaged")}`;
   // A merge takes a message that is missing in the middle for a deleted one, and a replacement fails at its safety backup.
   if (replicas.length === 1) {
@@ -101,7 +101,7 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState, f
   if (taker !== null && bad.length === 1 && whole.length >= quorumOf(replicas.length)) {
     return [
       ...steps,
-      `Replace the replica on ${first.server}; ${taker} can take it: ${shellCommand`relight stream cluster peer-remove ${stream} ${first.server} ${ownAndSystem}`}`,
+      `Replace the replica on ${first.server}; ${taker} can take it: ${shellCommand`relight stream cluster peer-remove ${stream} ${first.server} ${{ typed: ownAndSystem.typed }}`}`,
       `Check that the stream is whole: ${verify}`,
     ];
   }
