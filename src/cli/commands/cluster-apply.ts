@@ -77,6 +77,7 @@ export function registerClusterApply(parent: Command): void {
 async function apply(command: Command, path: string | undefined, flags: ApplyFlags): Promise<void> {
   const { planPrinter, RecoveryProgress } = await import("../output/recovery-progress.ts");
   const { printAccepted } = await import("../output/cluster-advice.ts");
+  const { acceptStream } = await import("../../cluster/state/ledger.ts");
   const complete: CompleteCommand = (one, account) => forAccount(one, whereaboutsOfAccounts(command), account);
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
@@ -122,7 +123,9 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
       eventText: (event) => {
         if ("plan" in event) return printPlan?.(event.plan, event.missing);
         printAccepted(event.ledger, flags.accept);
-        printPlan = planPrinter(event, useColor(), flags.explain);
+        const ledger =
+          event.ledger && (flags.accept ?? []).reduce((known, key) => acceptStream(known, key), event.ledger);
+        printPlan = planPrinter({ ...event, ledger }, useColor(), flags.explain);
       },
       text: (outcome) => printOutcome(outcome, flags, usesSite(command), complete),
       json: (outcome) => printJson(recoveryOutcomeJson(outcome, complete)),

@@ -72,8 +72,9 @@ const backupsStep = (recovery: DecidedRecovery): AdvisedStep => ({
   command: recoveryCommand("apply", recovery),
 });
 
+/** A plan would accept the loss only on this host. A recovery tells the repository, and so the agent. */
 const acceptStep = (text: string, accept: readonly string[]): AdvisedStep | null =>
-  accept.length === 0 ? null : { text, command: recoveryCommand("plan", { words: noWords, accept }) };
+  accept.length === 0 ? null : { text, command: recoveryCommand("apply", { words: noWords, accept }) };
 
 interface Outlook {
   readonly cause: string;

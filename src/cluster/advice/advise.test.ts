@@ -116,11 +116,11 @@ describe("the next step", () => {
 
   it("CP-133: accepts a loss that no backup can repair, but not if no backups were named", () => {
     assert.deepEqual(commandsOf(adviceFor({ ...emptied, backups: [backup("ORDERS")] })), [
-      "relight cluster plan --accept APP/AUDIT",
+      "relight cluster apply --accept APP/AUDIT --yes",
     ]);
     const unnamed = adviceFor({ ...emptied, backups: [] });
     assert.deepEqual([commandsOf(unnamed), unnamed.recovery], [[merge], null]);
-    assert.equal(otherCommand(unnamed), "relight cluster plan --accept APP/AUDIT");
+    assert.equal(otherCommand(unnamed), "relight cluster apply --accept APP/AUDIT --yes");
     assert.equal(otherCommand(adviceFor({ ...withoutN3, backups: [] })), "relight cluster apply --gone n3 --yes");
   });
 
@@ -143,7 +143,7 @@ describe("the next step", () => {
       backups: [backup("AUDIT"), backup("OLD")],
     });
     assert.deepEqual(commandsOf(advice), ["relight cluster apply --restore APP/AUDIT --yes"]);
-    assert.equal(otherCommand(advice), "relight cluster plan --accept APP/OLD");
+    assert.equal(otherCommand(advice), "relight cluster apply --accept APP/OLD --yes");
   });
 
   it("is to wait for a removed server that 2.15 keeps out", () => {
