@@ -130,7 +130,7 @@ describe("after a server has returned under its old name with an empty volume", 
       wiped: ["n2"],
       wereRestored: true,
       staysEmpty: true,
-      told: /^3 streams/,
+      told: /relight cluster apply/,
     },
     "if all servers did": {
       version: "2.12",
