@@ -7,7 +7,7 @@ import type { ObservedConsumer, ObservedStream, Probe } from "../state/cluster-s
 import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import { clusterStatus, isPlainlyHealthy, vanishedStreams, withStreamsMadeAgain } from "./cluster-status.ts";
+import { allMadeAgain, clusterStatus, isPlainlyHealthy, vanishedStreams, withLostStreams } from "./cluster-status.ts";
 import { replicaDifferences } from "./replica-differences.ts";
 
 const three = ["n1", "n2", "n3"];
@@ -73,7 +73,7 @@ describe("clusterStatus", () => {
     const lightOf = (...streams: ObservedStream[]): string => {
       const memory = streams.map(({ name }) => remembered(name, ["n1"]));
       const { clusterState, ledger } = sketchRequest({ servers: ["n1", "n2", "n3"], streams, memory });
-      return withStreamsMadeAgain(clusterStatus(clusterState, ledger), ledger, clusterState).light;
+      return withLostStreams(clusterStatus(clusterState, ledger), allMadeAgain(ledger, clusterState)).light;
     };
     assert.deepEqual(
       [

@@ -184,12 +184,17 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
 }
 
 /**
- * The status with streams in red that were all created again, as by applications after every disk was lost. One such
- * stream is an ordinary deploy. Pure.
+ * The signs that all streams were created again, as by applications after every disk was lost. Empty if only some were:
+ * that is an ordinary deploy. Pure.
  */
-export function withStreamsMadeAgain(status: ClusterStatus, ledger: Ledger, clusterState: ClusterState): ClusterStatus {
+export function allMadeAgain(ledger: Ledger, clusterState: ClusterState): readonly Regression[] {
   const signs = regressions(ledger, clusterState).filter(({ kind }) => kind === "created-anew");
-  if (signs.length < 2 || signs.length < status.streams.length) return status;
+  return signs.length < Math.max(2, allStreams(clusterState.later).length) ? [] : signs;
+}
+
+/** The status with the streams of these signs in red. Pure. */
+export function withLostStreams(status: ClusterStatus, signs: readonly Regression[]): ClusterStatus {
+  if (signs.length === 0) return status;
   const streams = status.streams.map((one): StreamStatus => {
     const sign = signs.find(({ account, stream }) => account === one.account && stream === one.stream);
     return sign ? { ...one, light: "red", reason: `${sign.text}; ${one.reason}` } : one;

@@ -9,11 +9,12 @@ import { type ClusterSession, observersOf } from "../apply/cluster-session.ts";
 import { findBackups } from "../apply/find-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import {
+  allMadeAgain,
   type ClusterStatus,
   clusterStatus,
   isPlainlyHealthy,
   vanishedStreams,
-  withStreamsMadeAgain,
+  withLostStreams,
 } from "../diagnose/cluster-status.ts";
 import type { MirrorPair } from "../diagnose/differing-mirrors.ts";
 import { mirrorPairs } from "../diagnose/differing-mirrors.ts";
@@ -27,6 +28,7 @@ import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
+import type { Regression } from "../state/regressions.ts";
 import { compareMirrors } from "../verify/compare-mirrors.ts";
 import {
   chosenStreams,
@@ -82,8 +84,8 @@ export async function readClusterStatus(request: StatusRequest): Promise<ReadSta
   const memory = await openClusterMemory(ledger, session, onNotice, sources?.repository);
   const known = session.system ? memory.before : undefined;
   // Without the repository, the ledger may be that of another cluster with the same names.
-  const judged = (status: ClusterStatus, clusterState: ClusterState): ClusterStatus =>
-    known && sources?.repository ? withStreamsMadeAgain(status, known, clusterState) : status;
+  const madeAgain = (clusterState: ClusterState): readonly Regression[] =>
+    known && sources?.repository ? allMadeAgain(known, clusterState) : [];
   // Without its account's credential, only a second probe shows whether a mirror is ahead.
   const isUnsure = ({ mirror, origin }: MirrorPair): boolean =>
     mirror.answer.kind === "not-asked" && lastOf(mirror) > lastOf(origin);
@@ -91,7 +93,7 @@ export async function readClusterStatus(request: StatusRequest): Promise<ReadSta
     once ||
     (isPlainlyHealthy(first, known) &&
       !mirrorPairs(first).some(isUnsure) &&
-      judged(clusterStatus(clusterStateOf(first)), clusterStateOf(first)).light !== "red");
+      madeAgain(clusterStateOf(first)).length === 0);
   const clusterState = await readClusterState({
     ...observersOf(session),
     ledger: known,
@@ -104,7 +106,7 @@ export async function readClusterStatus(request: StatusRequest): Promise<ReadSta
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
   const mirrors = await compareMirrors(clusterState, { ...observersOf(session), signal });
-  const status = judged(clusterStatus(clusterState, known, vanished, mirrors), clusterState);
+  const status = withLostStreams(clusterStatus(clusterState, known, vanished, mirrors), madeAgain(clusterState));
   if (!isCluster || status.light === "green" || clusterState.earlier === null)
     return { status, clusterState, advice: null };
   const found = sources && (await withoutFailing(findBackups(sources.backups, sources.repository), request));
