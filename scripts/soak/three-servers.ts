@@ -1,7 +1,7 @@
 // npm run soak -- three-servers [--server-version 2.10,2.12,2.14,2.15] [--only power-cut,full-disk] [--parallel 12]
 // [--transcripts DIRECTORY]
 // Plays ordinary failures of three servers with fixed names, each on a new installation. An operator does only what
-// alarms and Relight's output say. It writes a transcript of each failure, and prints a table of the commands and alarms.
+// alarms and Relight's output say. The soak writes transcripts, and prints a table of the commands and alarms.
 // The last line is "N of N failures ended well".
 
 import { mkdirSync, mkdtempSync } from "node:fs";

@@ -43,7 +43,7 @@ export function clusterWords(settings: AgentSettings): readonly string[] {
   return [...(settings.site?.allAccounts ? [Flag.allAccounts] : []), ...placeWords(settings), ...siteWords(settings)];
 }
 
-/** The flags that lead `relight cluster verify` to an account. They name no other, so that its advice can repeat them. Pure. */
+/** The flags of `relight cluster verify` for one account. The repair steps repeat them, so they omit other accounts. Pure. */
 export function accountWords(settings: AgentSettings, facts: RepositoryFacts, account: string): readonly string[] {
   if (settings.site?.allAccounts) return [Flag.allAccounts, ...siteWords(settings)];
   const { connection } = accountSettings(settings, facts, account) ?? {};

@@ -51,8 +51,8 @@ export class ClusterAlarms {
   }
 
   /**
-   * The open alarms, in the words of the last probe. An alarm in `raised`, which another agent may have raised, ends only
-   * when a probe shows that its cause is gone.
+   * The open alarms, with texts from the last probe. `raised` may come from another agent. A raised alarm ends only when
+   * a probe shows that its cause is gone.
    */
   open(raised: readonly Alarm[], now = this.#clock.monotonic()): readonly Alarm[] {
     const due = [...this.#red].filter(
@@ -104,7 +104,7 @@ export class ClusterAlarms {
     const own = isOfLoss(alarm) ? faults.find(({ subject }) => subject === "disk") : this.#red.get(id)?.fault;
     if (own !== undefined) return worded(own);
     if (unknown.some((thing) => idOf(thing) === id)) return [alarm];
-    // A failure lasts until its streams work: they elect leaders, may prove to have lost messages, or are being restored.
+    // The alarm stays open until its streams work again. An election or a restore may still be under way.
     if ((isReplaced && !isOfLoss(alarm)) || !streams.some((key) => unsettled.includes(key))) return [];
     const left = faults.find(({ subject, name }) => subject === "server" || streams.includes(name));
     return left === undefined || isOfLoss(alarm) ? [alarm] : worded(left);

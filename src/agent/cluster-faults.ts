@@ -29,8 +29,8 @@ export interface ClusterSight {
 }
 
 /**
- * Finds the faults of a cluster, so that one failure raises one alarm: a server stands for its streams, the meta group for
- * the servers that it lacks, and one `disk` for all streams that have lost messages. Pure.
+ * Groups the faults of a cluster by cause, so that one failure raises one alarm. A failed server covers its streams, and a
+ * meta group without a leader covers its missing servers. One `disk` fault covers all lost messages. Pure.
  */
 export function clusterSight(status: ClusterStatus, advice: Advice | null, ledger: Ledger): ClusterSight {
   const things = watchedThings(status);

@@ -27,7 +27,7 @@ export function registerClusterStatus(parent: Command): void {
     .description(
       "Shows the state of the streams, the servers and the meta group, and says what it could not see. When something is wrong it\n" +
         "says what is lost and what to do next; with the backups, that is the same as in the plan and in the agent's alarm.\n" +
-        "It then looks again after 12 s, since a cluster needs 10 s to miss a server.\n" +
+        "Before it gives that advice, it looks again after 12 s, since a cluster needs 10 s to miss a server.\n" +
         "It changes nothing in the cluster, and remembers what it saw: a later recovery needs that.\n" +
         "Exit code 0: all is well; 3: something is wrong.",
     )

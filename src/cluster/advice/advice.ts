@@ -5,7 +5,7 @@ import type { OperatorWords } from "../plan/plan-request.ts";
 
 /**
  * The next step for a cluster in trouble, in words for a person. The status, the plan, the alarm and the web UI all show
- * it. Its sentences stay the same while the trouble does.
+ * this advice.
  */
 export interface Advice {
   /** What is wrong, without a full stop: "nats-1 does not answer". */

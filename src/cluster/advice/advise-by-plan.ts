@@ -9,7 +9,7 @@ import { type Shortfall, shortfalls } from "./decide.ts";
 import { removalLossTexts, shortfallTexts } from "./loss-texts.ts";
 import { workText } from "./work-text.ts";
 
-/** More is for `--explain`. */
+/** Further steps are shown only with `--explain`. */
 const shownSteps = 3;
 
 /** Puts a plan into a few sentences. `asked` is the plan for the operator's own words. Pure. */
@@ -76,7 +76,7 @@ const backupsStep = (recovery: DecidedRecovery): AdvisedStep => ({
 const acceptStep = (text: string, accept: readonly string[]): AdvisedStep | null =>
   accept.length === 0 ? null : { text, command: recoveryCommand("apply", { words: noWords, accept }) };
 
-interface Outlook {
+interface Circumstances {
   readonly cause: string;
   /** The command has something to do, at once or after a wait. */
   readonly willAct: boolean;
@@ -84,7 +84,7 @@ interface Outlook {
   readonly isSettling: boolean;
 }
 
-function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Outlook): readonly AdvisedStep[] {
+function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Circumstances): readonly AdvisedStep[] {
   const { plan, accept } = recovery;
   const accepted = `the loss in ${shortNameList(accept, 3)}, which no backup can repair`;
   const byPerson = isSettling ? [] : personSteps(plan.steps, cause);
@@ -106,12 +106,11 @@ function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Outl
 function personSteps(steps: readonly PlanStep[], cause: string): readonly AdvisedStep[] {
   const left = steps.filter(({ by, blockers }) => by === "operator" || blockers.length > 0);
   const byHint = Map.groupBy(left, ({ blockers, why }) => blockers[0]?.hint ?? why);
-  const texts = [...byHint.values()].flatMap(([step]) => {
-    const [blocker] = step?.blockers ?? [];
-    return step === undefined
-      ? []
-      : [blocker ? (blocker.text === cause ? blocker.hint : `${blocker.text}. ${blocker.hint}`) : step.why];
-  });
+  const textOf = ({ blockers: [blocker], why }: PlanStep): string => {
+    if (blocker === undefined) return why;
+    return blocker.text === cause ? blocker.hint : `${blocker.text}. ${blocker.hint}`;
+  };
+  const texts = [...byHint.values()].flatMap((same) => same.slice(0, 1).map(textOf));
   const more = texts.length - shownSteps;
   return [...texts.slice(0, shownSteps), ...(more > 0 ? [`${more} more: see ${Flag.explain}.`] : [])].map((text) => ({
     text: readableTimes(text),

@@ -11,8 +11,9 @@ import { decide } from "./decide.ts";
  * removal that can be done. null: there is nothing to do, or only one probe. Pure. See docs/design/cluster-plan.md.
  */
 export function advise(request: PlanRequest): Advice | null {
+  if (request.clusterState.earlier === null) return null;
   const plan = planWithDoubts(request);
-  if (plan.outlook === "whole" || request.clusterState.earlier === null) return null;
+  if (plan.outlook === "whole") return null;
   const view = viewOf(request);
   const failed = plan.outlook === "hold" ? [] : failedServers(view);
   const recovery = decide(view, request.words);
