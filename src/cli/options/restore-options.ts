@@ -36,6 +36,7 @@ export function addRestoreOptions(
   addChoiceOptions(addFlags(addCutOptions(command), ["ifExists"]), flagsOfRestores, {
     append: inMerge("append"),
     noAppend: inMerge("noAppend"),
+    keepOrder: inMerge("keepOrder"),
     safetyDir: `directory for safety backups of replaced streams (default: ${safety})`,
   });
   return addFlags(command.addOption(yesOption(yes)), ["parallel", "first", "noProgress"]).addOption(jsonLinesOption());
@@ -53,6 +54,11 @@ export function choicesOf(flags: RestoreFlags): Choices {
     first,
     cut: isEmpty(cut) ? undefined : cut,
   };
+  if (choices.keepOrder && ifExists !== "merge") {
+    throw new RelightError("USAGE", `${Flag.keepOrder} says how a merge swaps a stream`, {
+      hint: `Add ${Flag.ifExists} merge.`,
+    });
+  }
   if (choices.append === undefined || ifExists === "merge") return choices;
   throw new RelightError("USAGE", `${Flag.append} and ${Flag.noAppend} say how to merge`, {
     hint: `Add ${Flag.ifExists} merge.`,

@@ -1,6 +1,7 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
+import { orderResultLines } from "../../restore/merge/report/consumer-lines.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
@@ -23,7 +24,9 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
     `Done with ${done.length} of ${countText(results.length, "stream")}: ${countText(messages, "message")} came back.\n`,
   );
   if (skipped.length > 0) printText(`  Left as they are: ${countText(skipped.length, "stream")}.\n`);
-  const notes = done.flatMap(({ plan: { stream }, outcome }) => outcome.notes.map((text) => ({ stream, text })));
+  const notes = done.flatMap(({ plan: { stream, merge }, outcome }) =>
+    [...orderResultLines(merge?.consumers ?? []), ...outcome.notes].map((text) => ({ stream, text })),
+  );
   for (const note of [...manyMergesWarnings(skipped), ...foldedRemarks(notes)]) printText(`  note: ${note}\n`);
   for (const { plan, outcome } of done)
     printText(

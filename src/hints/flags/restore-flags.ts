@@ -23,6 +23,10 @@ export const restoreFlags = {
   },
   append: { name: "--append", help: "publish the lost messages at the end of the stream, and delete nothing" },
   noAppend: { name: "--no-append", help: "delete the stream and build it again, also if that renumbers a work queue" },
+  keepOrder: {
+    name: "--keep-order",
+    help: "in a swap, consumers get old messages before newer ones, and so get finished ones again",
+  },
   storage: { name: "--storage", value: "<kind>", choices: ["file", "memory"], help: "keep messages in file or memory" },
   replicas: { name: "--replicas", value: "<n>", type: "count", help: "number of replicas" },
   cluster: { name: "--cluster", value: "<name>", help: "place the streams in this cluster" },

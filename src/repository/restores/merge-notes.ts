@@ -30,6 +30,8 @@ export interface MergeNote {
   readonly config: StreamConfig;
   /** The names of the consumers that it gets. The notes of earlier releases lack them. */
   readonly consumers?: readonly string[] | undefined;
+  /** Its consumers go back, so that they get all messages in order. */
+  readonly keepOrder?: boolean | undefined;
   /** What it takes messages from, oldest first. */
   readonly backups: readonly NotedState[];
   /** The live streams that it has saved before it deleted them, oldest first. */

@@ -25,6 +25,7 @@ export class HostJournal implements SwapJournal {
       since: first.since,
       config: last.config,
       consumers: notes.findLast(({ consumers }) => consumers)?.consumers,
+      keepOrder: last.keepOrder,
       backups: [],
       saved: directorySources(stored.flat()),
       isFinishedElsewhere: this.#finishedElsewhere.has(stream),
@@ -43,7 +44,7 @@ export class HostJournal implements SwapJournal {
   /** Until a stream is saved, its subjects say all that the next run needs. */
   async begin(): Promise<void> {}
 
-  async noteSaved({ config, consumers, backups, instead }: BegunSwap, saved: SavedStream): Promise<void> {
+  async noteSaved({ config, consumers, keepOrder, backups, instead }: BegunSwap, saved: SavedStream): Promise<void> {
     const { place, source, created, messages, lastSequence, lastTime, streamLastSequence } = saved;
     const own = this.#ownOf(config.name);
     const backup = "directory" in place ? place.directory : source.location;
@@ -58,7 +59,7 @@ export class HostJournal implements SwapJournal {
           config.name,
           before,
           { ...end, backup: backups.at(-1)?.location ?? "" },
-          { merge: { config, consumers, saved: backup } },
+          { merge: { config, consumers, keepOrder, saved: backup } },
         );
     if (instead) await this.withdraw(config.name);
     this.#own.set(config.name, [...this.#ownOf(config.name), note]);

@@ -10,6 +10,8 @@ export interface BegunSwap {
   readonly config: StreamConfig;
   /** The consumers that a merged stream gets. A restore that is cut off can leave a stream without them. */
   readonly consumers?: readonly string[] | undefined;
+  /** The choice of a merge, which holds for the run that finishes it. */
+  readonly keepOrder?: boolean | undefined;
   readonly backups: readonly BackupSource[];
   /** Set for a replacement: what the stream gets instead of its messages. */
   readonly instead?: RestoredInstead | undefined;

@@ -27,6 +27,7 @@ export interface MergeStepsOptions {
   readonly until: bigint | undefined;
   /** The consumers that an unfinished merge has planned. */
   readonly consumers?: ReadonlySet<string> | undefined;
+  readonly keepOrder?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -82,7 +83,7 @@ export class MergeSteps {
   }
 
   async find(given: History, newer: History, step: Step, options: MergeOptions = {}): Promise<Merge> {
-    const { config, live, relatives, until, consumers, signal } = this.#options;
+    const { config, live, relatives, until, consumers, keepOrder, signal } = this.#options;
     const twins = twinsOf(this.#session, { config, older: given, newer }, relatives, signal);
     const { history: older, taken } = await extendByTwins(given, newer, this.#hasMoved ? [] : twins, {
       ...options,
@@ -90,7 +91,7 @@ export class MergeSteps {
       staysWithin: step !== "last",
     });
     this.taken.push(...taken);
-    const merging = { ...options, consumers, signal, after: await this.#after(older, newer, step, options) };
+    const merging = { ...options, consumers, keepOrder, signal, after: await this.#after(older, newer, step, options) };
     const merge = await this.#withoutDoubles(await findMerge(older, newer, merging), newer, merging);
     const [olderShift, shift] = [merge.alignment.older.last, merge.alignment.newer.last];
     // Backups of a mirror may move to where the live one has their messages, but nowhere else.

@@ -114,7 +114,7 @@ export class MergedContent implements SwapContent {
     }
     // A mirror that was created meanwhile has only what its origin has.
     const newer = info.config.mirror ? { ...noHistory(info.config), consumers: history.consumers } : history;
-    return { history, merged: applyMerge(await findMerge(before, newer), newer) };
+    return { history, merged: applyMerge(await findMerge(before, newer, { keepOrder: merge.keepOrder }), newer) };
   }
 }
 

@@ -91,6 +91,7 @@ function planSwap(
     prepared: { ...prepared, plan },
     config: plan.config,
     consumers: plan.expected.consumers,
+    keepOrder: merge.keepOrder,
     backups,
     work,
     live,

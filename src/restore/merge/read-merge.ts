@@ -200,7 +200,7 @@ async function readOlder(
     live,
     version,
   }: { readonly holder: Holder; readonly live: LiveHistory | undefined } & Pick<RestoreTarget, "version">,
-  { signal, cut }: PlanMergeOptions,
+  { signal, cut, keepOrder: isAsked }: PlanMergeOptions,
 ): Promise<Older> {
   // A note names a backup, but does not say why that was chosen.
   const noted = (unfinished?.backups ?? []).map(
@@ -213,7 +213,8 @@ async function readOlder(
   const saved = await Array.fromAsync(unfinished?.saved ?? [], (source) => openHistory(source, signal));
   // What a cut-off restore has left may be among the backups and the saved streams. It shows no deleted consumer.
   const consumers = new Set([...(unfinished?.consumers ?? []), ...saved.flatMap(consumerNames)]);
-  const steps = new MergeSteps(session, { config, live, relatives, until, consumers, signal });
+  const keepOrder = isAsked || unfinished?.keepOrder;
+  const steps = new MergeSteps(session, { config, live, relatives, until, consumers, keepOrder, signal });
   const backedUp = (await steps.mergeAll(backups)) as History;
   const { storage } = (live ?? saved.at(-1) ?? backedUp).description.config;
   const isPublished = storage === "memory" && !versionRules(version).memorySnapshots;
@@ -221,6 +222,7 @@ async function readOlder(
     select: cut?.select,
     mayHaveNewTimes: isPublished,
     consumers,
+    keepOrder,
     signal,
   });
   const hasSaved = saved.length > 0;

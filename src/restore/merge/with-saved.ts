@@ -13,7 +13,11 @@ export async function withSaved(
   steps: MergeSteps,
   backedUp: History,
   saved: readonly History[],
-  { select, mayHaveNewTimes, ...options }: Pick<MergeOptions, "select" | "mayHaveNewTimes" | "consumers" | "signal">,
+  {
+    select,
+    mayHaveNewTimes,
+    ...options
+  }: Pick<MergeOptions, "select" | "mayHaveNewTimes" | "consumers" | "keepOrder" | "signal">,
 ): Promise<History> {
   const [first, ...later] = saved;
   if (!first) return backedUp;

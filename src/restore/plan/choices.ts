@@ -41,6 +41,8 @@ export interface Choices {
    * would renumber a work queue.
    */
   readonly append?: boolean | undefined;
+  /** A merge: consumers go back and get old messages in order, also where that repeats messages that they have acknowledged. */
+  readonly keepOrder?: boolean | undefined;
   /** A merge of one bucket: the moment that a live one goes back to, and patterns of the keys or objects that are meant. */
   readonly bucket?: { readonly to?: Date | undefined; readonly keys?: readonly string[] | undefined } | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
@@ -60,6 +62,7 @@ export type ChoiceFlags = Readonly<Partial<Record<keyof Choices, readonly [FlagK
 export const flagsOfRecoveries: ChoiceFlags = {
   liftMaxAge: ["liftMaxAge"],
   liftInactiveThreshold: ["liftInactiveThreshold"],
+  keepOrder: ["keepOrder"],
 };
 
 /** The other commands also take those whose choices the plan of a recovery makes itself. */

@@ -10,6 +10,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { onlySequences } from "../../repository/snapshots/segment-reader.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { borrowKernels, drain } from "../read-edited.ts";
+import type { GoBackReason } from "./why-go-back.ts";
 
 /** A source whose sequences are known. */
 export interface History {
@@ -25,7 +26,19 @@ export interface History {
   readonly past?: ReadonlyMap<string, ConsumerPast>;
 }
 
-export interface ConsumerPast {
+/** What it costs a consumer to get messages below its position. Without a field, it gets them in order and repeats none. */
+export interface ConsumerOrder {
+  /** It keeps its position, and gets so many old messages as redeliveries, after newer ones. */
+  readonly redelivered?: number | undefined;
+  /** It goes back, and so gets `repeats` acknowledged messages again. Unless `isExact`, that is an upper bound. */
+  readonly goesBack?:
+    | { readonly because: GoBackReason; readonly repeats: number; readonly isExact: boolean }
+    | undefined;
+}
+
+export interface ConsumerPast extends ConsumerOrder {
+  /** The sequences under which its clients may still acknowledge other messages. */
+  readonly lateAcks: SequenceRanges;
   /** At most so many messages reach it again from its position. */
   readonly twice: number;
   /** At most so many deliveries it has had, from all merged streams together. */

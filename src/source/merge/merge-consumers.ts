@@ -3,20 +3,20 @@ import { type ConsumerState, pendingAcks, redelivered } from "../../formats/file
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
-import { limitOf } from "../../jetstream/limit-of.ts";
 import { systemClock } from "../../system/clock.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alignment } from "./align.ts";
-import type { ConsumerPast, History } from "./history.ts";
+import type { ConsumerOrder, ConsumerPast, History } from "./history.ts";
+import { whyGoBack } from "./why-go-back.ts";
 
 /** What a merge means for one consumer. */
-export interface MergedConsumer {
+export interface MergedConsumer extends ConsumerOrder {
   readonly name: string;
   /** Who has it: only the backup, only the live stream, or both. */
   readonly from: "backup" | "live" | "both";
   /** Returning messages that it gets, because the backup does not show that it acknowledged them. */
   readonly gets: number;
-  /** At most so many messages reach it that it has had before. */
+  /** At most so many messages reach it that it has had before, with those of `goesBack`. */
   readonly twice: number;
 }
 
@@ -24,7 +24,7 @@ export interface MergedConsumer {
 export interface ConsumersCase {
   readonly alignment: Alignment;
   readonly older: Pick<History, "consumers" | "past">;
-  readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence">;
+  readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence" | "description">;
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly returning: SequenceRanges;
@@ -33,12 +33,8 @@ export interface ConsumersCase {
   /** By consumer. One that is not listed was created after the plan. */
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
   readonly startsAtFloors?: boolean | undefined;
+  readonly keepOrder?: boolean | undefined;
 }
-
-/** A consumer goes back and keeps its order, unless that repeats more acknowledged messages than this. */
-const mostRepeated = 1_000;
-/** A cluster passes pending messages on in one entry of its meta group's log. */
-const mostPending = 20_000;
 
 /** Gives each consumer a position from which it gets all that it has not acknowledged. Pure. */
 export function mergeConsumers(stream: ConsumersCase): {
@@ -56,14 +52,22 @@ export function mergeConsumers(stream: ConsumersCase): {
     const gets = unacknowledged.get(name)?.count ?? 0;
     const moved =
       state &&
-      stateAt(state, alignment.older.place(state.delivered.stream), alignment.older.placeAll(pendingOf(state)));
+      stateAt(consumer, alignment.older.place(state.delivered.stream), alignment.older.placeAll(pendingOf(state)));
+    // The merge of earlier backups has chosen its position.
+    const { redelivered, goesBack } = older.past?.get(name) ?? {};
+    const order = { ...(redelivered && { redelivered }), ...(goesBack && { goesBack }) };
     merged.push([
       { ...consumer, state: moved },
-      { name, from: "backup", gets, twice: gets },
+      { name, from: "backup", gets, twice: gets, ...(gets > 0 && order) },
     ]);
   }
   const outcomes = merged.map(([, outcome]) => outcome);
-  const past = new Map(outcomes.map(({ name, twice }) => [name, { twice, deliveries: deliveriesOf(name, stream) }]));
+  const past = new Map(
+    outcomes.map(({ name, twice, redelivered, goesBack }) => [
+      name,
+      { twice, redelivered, goesBack, deliveries: deliveriesOf(name, stream), lateAcks: lateAcksOf(name, stream) },
+    ]),
+  );
   return { consumers: merged.map(([consumer]) => consumer), outcomes, past };
 }
 
@@ -72,6 +76,20 @@ function deliveriesOf(name: string, { older, newer }: ConsumersCase): number {
   const counted = ({ consumers }: Pick<History, "consumers">): number =>
     consumers.find((one) => one.name === name)?.state?.delivered.consumer ?? 0;
   return (older.past?.get(name)?.deliveries ?? counted(older)) + counted(newer);
+}
+
+/**
+ * The sequences under which a client may still acknowledge a message that has moved. Those above the last delivery count
+ * too: until the deletion, even a held consumer serves push subscribers and pulls without an expiry.
+ */
+function lateAcksOf(name: string, { older, newer, alignment }: ConsumersCase): SequenceRanges {
+  const consumer = newer.consumers.find((one) => one.name === name);
+  const floor = consumer?.state?.ackFloor.stream ?? 0;
+  const hasMoved = consumer !== undefined && alignment.newer.last > 0 && floor < newer.lastSequence;
+  const own = SequenceRanges.from(hasMoved ? [[floor + 1, newer.lastSequence]] : []);
+  // A stream that takes the name during a swap knows nothing of the clients of the first.
+  const earlier = alignment.relation === "continued" ? undefined : older.past?.get(name)?.lateAcks;
+  return earlier ? own.union(earlier) : own;
 }
 
 function mergeOne(
@@ -96,21 +114,38 @@ function mergeOne(
   const back = Math.min(open.first, passed || open.first) - 1;
   const between = open.count > 0 ? sequences.upTo(position).above(back).difference(open).count : 0;
   // With a filter, it has had only some of them.
-  const repeated = before && filtersOf(config).length === 0 ? between : Math.min(between, deliveriesOf(name, stream));
-  // A client may still acknowledge a message under its old sequence, which must not stand for a returning one.
-  const inFlight = open.upTo(newer.lastSequence).above(state.ackFloor.stream);
-  const isSafe = known !== undefined && (alignment.newer.last === 0 || inFlight.count === 0);
-  const staysAhead =
-    wanted.upTo(position).count === 0 ||
-    (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config) && !stream.startsAtFloors);
-  const merged = staysAhead ? stateAt(state, position, open) : stateAt(state, back, new SequenceRanges());
+  const isExact = before !== undefined && filtersOf(config).length === 0;
+  const repeated = isExact ? between : Math.min(between, deliveriesOf(name, stream));
+  // Going back keeps the order, and may cost nothing. A work queue has no finished jobs.
+  const isFree =
+    repeated === 0 ||
+    newer.description.config.retention === "workqueue" ||
+    (!isExact && isIdle(name, state, before, stream));
+  const because = whyGoBack({
+    config,
+    pending: open.count,
+    keepOrder: stream.keepOrder === true,
+    startsAtFloors: stream.startsAtFloors === true,
+    isNew: known === undefined,
+    mayBePurged: alignment.relation !== "created-anew" && passed > 0 && passed <= position,
+    mayGetLateAcks: open.intersection(lateAcksOf(name, stream)).count > 0,
+  });
+  const behind = wanted.upTo(position).count;
+  const staysAhead = behind === 0 || (!isFree && because === undefined);
+  const merged = staysAhead ? stateAt(consumer, position, open) : stateAt(consumer, back, new SequenceRanges());
+  const order: ConsumerOrder =
+    behind === 0 || isFree
+      ? {}
+      : because
+        ? { goesBack: { because, repeats: repeated, isExact } }
+        : { redelivered: behind };
   // The merge of earlier backups may have set the consumer back already.
   const earlier = stream.older.past?.get(name)?.twice ?? 0;
   const had = Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, state, before, alignment));
   const twice = had + (staysAhead ? 0 : repeated);
   return [
     { ...consumer, state: withPosition(merged, config) },
-    { ...outcome, twice },
+    { ...outcome, twice, ...order },
   ];
 }
 
@@ -126,9 +161,19 @@ function acknowledgedSince(
   return deliveries < 0 ? gets : Math.min(gets, deliveries);
 }
 
-/** Whether messages may be listed as pending. The server delivers those again at once, and counts that as an attempt. */
-const mayWait = ({ ack_policy, max_deliver, max_ack_pending, mem_storage }: ArchivedConsumer["config"]): boolean =>
-  ack_policy === "explicit" && limitOf(max_deliver) > 2 && max_ack_pending !== 1 && mem_storage !== true;
+/** Whether it has had no delivery since the backup, which showed none that was unacknowledged. */
+function isIdle(
+  name: string,
+  { delivered }: ConsumerState,
+  before: ArchivedConsumer | undefined,
+  { older, alignment: { relation } }: ConsumersCase,
+): boolean {
+  if (older.past?.get(name)?.goesBack) return false;
+  const then = before?.state ?? fresh;
+  return (
+    then.pending.length === 0 && delivered.consumer === (relation === "created-anew" ? 0 : then.delivered.consumer)
+  );
+}
 
 const start = { consumer: 0, stream: 0 };
 const fresh: ConsumerState = {
@@ -142,11 +187,20 @@ const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
   SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence, sequence] as const));
 
 /** Delivery numbers ascend with the sequences, or an acknowledgement would move the floor over a pending message. */
-function stateAt(state: ConsumerState, position: number, waiting: SequenceRanges): ConsumerState {
+function stateAt(
+  { config, state = fresh }: ArchivedConsumer,
+  position: number,
+  waiting: SequenceRanges,
+): ConsumerState {
   const pending = new PendingColumns(waiting.count);
   const floor = waiting.count > 0 ? state.ackFloor.consumer : state.delivered.consumer;
   let delivery = floor;
-  const longAgo = BigInt(systemClock.now() - dayMs) * 1_000_000n;
+  // The first wait has to be over, or the server would hold the messages back.
+  const waitNs = Math.max(
+    Number(config.ack_wait ?? 0),
+    Array.isArray(config.backoff) ? Number(config.backoff[0] ?? 0) : 0,
+  );
+  const longAgo = BigInt(Math.max(0, systemClock.now() - dayMs - Math.ceil(waitNs / 1e6))) * 1_000_000n;
   for (const [first, last] of waiting) {
     for (let sequence = first; sequence <= last; sequence++) pending.add(sequence, ++delivery, longAgo);
   }

@@ -29,8 +29,9 @@ export interface Merge {
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
   /** New messages come after this sequence, which a copy has seen. */
   readonly continuesAfter?: number | undefined;
-  /** The restore creates consumers by request, which can list no message as pending. */
+  /** The restore can list no message as pending, as when it creates consumers by request. */
   readonly startsAtFloors?: boolean | undefined;
+  readonly keepOrder?: boolean | undefined;
 }
 
 /** Messages that the newer history lacks, and has not lost. */
@@ -47,6 +48,8 @@ export interface MergeOptions extends AlignOptions {
   readonly select?: MessageSelection | undefined;
   /** These consumers come back even if the newer history goes on without them. If it is a new stream, ephemeral ones do too. */
   readonly consumers?: ReadonlySet<string> | undefined;
+  /** Consumers go back to the first message that they lack, also where that repeats others. */
+  readonly keepOrder?: boolean | undefined;
   readonly leaveOut?: (older: History, lacking: SequenceRanges, alignment: Alignment) => Promise<readonly LeftOut[]>;
   /** Messages come back only as far as these limits leave room, at this time in ms since 1970. */
   readonly limits?: { readonly config: StreamConfig; readonly now: number } | undefined;
@@ -103,6 +106,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
     leftOut,
     comingBack: new Set(gone.map(({ name }) => name)),
     startsAtFloors: options.mayHaveNewTimes,
+    keepOrder: options.keepOrder,
     unacknowledged: new Map([...open].map(([name, sequences]) => [name, alignment.older.placeAll(sequences)])),
   };
 }

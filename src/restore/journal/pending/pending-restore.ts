@@ -25,7 +25,12 @@ export interface PendingRestore {
   readonly after: RestoredInstead;
   /** Set by a merge: what the stream gets in the end, and the directory in which it saved a live stream. */
   readonly merge?:
-    | { readonly config: StreamConfig; readonly consumers?: readonly string[] | undefined; readonly saved: string }
+    | {
+        readonly config: StreamConfig;
+        readonly consumers?: readonly string[] | undefined;
+        readonly keepOrder?: boolean | undefined;
+        readonly saved: string;
+      }
     | undefined;
   /** Shell command that brings back the original stream, or repeats the restore if there was none. */
   readonly command: string;

@@ -2,6 +2,7 @@ import { Flag } from "../../../hints/flag.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
 import { spanText } from "../../../time/duration.ts";
 import type { MergePlan, RestorePlan } from "../../plan/restore-plan.ts";
+import { manyConsumersLines } from "./consumer-lines.ts";
 import { mergeDoubts } from "./merge-report.ts";
 
 /** The plans of more streams than this are summed up. */
@@ -25,7 +26,6 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
   } = Object.groupBy(merges, ({ found, way }) => (found === "missing" ? found : way));
   const sum = (count: (merge: MergePlan) => number): number => merges.reduce((all, one) => all + count(one), 0);
   const longestMs = 1_000 * swap.reduce((most, { refusedSeconds }) => Math.max(most, refusedSeconds), 0);
-  const twice = sum(({ consumers }) => consumers.reduce((all, one) => all + one.twice, 0));
   const line = (what: string, some: readonly { readonly stream: string }[], more = ""): readonly string[] =>
     some.length === 0 ? [] : [`${what}: ${countText(some.length, "stream")} (${namesOf(some)}).${more}`];
   return [
@@ -52,7 +52,7 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
       "Left as they are",
       plans.filter(({ action }) => action === "skip"),
     ),
-    ...(twice > 0 ? [`Consumers may get up to ${countText(twice, "message")} twice.`] : []),
+    ...manyConsumersLines(merges.flatMap(({ consumers }) => consumers)),
   ];
 }
 

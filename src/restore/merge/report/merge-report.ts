@@ -7,9 +7,7 @@ import { faultLines } from "../../plan/fault.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import { roomText } from "../../plan/room-needed.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
-
-/** So many consumers get a line of their own. */
-const shownConsumers = 8;
+import { consumerLines, orderResultLines } from "./consumer-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
@@ -35,7 +33,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
     ...withoutRoom(merge).map(({ limit }) => `The loss ends without those, so raise ${limit} first if you need them.`),
-    ...consumerLines(merge),
+    ...consumerLines(merge.consumers),
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
@@ -107,7 +105,8 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   return block(`Done in ${formatSeconds(seconds)}. Stream "${plan.stream}"${result}.`, [
     ...takenLines(merge),
     ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : staying),
-    ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
+    // Workers go on after the plan, so the swap may have had to choose another way.
+    ...(isPlanShown ? orderResultLines(merge.consumers) : [...leftOutLines(merge), ...consumerLines(merge.consumers)]),
     ...(refusedSeconds === undefined || isAppend
       ? []
       : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
@@ -169,17 +168,6 @@ function leftOutLines({ removedAgain, inNoBackup, consumed, isUnclear, leftOut }
       ? [`Lost: ${countText(inNoBackup, "message")} that came after the backup and before the loss.`]
       : []),
   ];
-}
-
-function consumerLines({ consumers }: MergePlan): string[] {
-  const sorted = consumers.toSorted((a, b) => b.twice - a.twice || b.gets - a.gets);
-  const more = sorted.length - shownConsumers;
-  const lines = sorted.slice(0, shownConsumers).map(({ name, from, gets, twice }) => {
-    const who = `Consumer "${name}"${from === "backup" ? " comes back, and" : from === "live" ? " stays, and" : ""}`;
-    const again = twice > 0 ? `It may get up to ${countText(twice, "message")} twice.` : "It gets none twice.";
-    return `${who} gets ${gets === 0 ? "none" : groupDigits(gets)} of the old messages. ${again}`;
-  });
-  return [...lines, ...(more > 0 ? [`${countText(more, "more consumer")}: see ${Flag.json}.`] : [])];
 }
 
 const block = (head: string, lines: readonly string[]): string =>
