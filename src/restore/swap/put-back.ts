@@ -11,10 +11,14 @@ import type { Sending, TakenStream } from "./swap-order.ts";
  * Plans the restore of the streams that a swap has deleted, as one stream with the configuration of the first. The
  * result is verified. Throws RESTORE_REFUSED, and what the safety backups throw.
  */
-export async function preparePutBack({ taken, mayClose }: Sending, target: RestoreTarget): Promise<PreparedRestore> {
+export async function preparePutBack(
+  { taken, mayClose }: Sending,
+  target: RestoreTarget,
+  keepOrder?: boolean,
+): Promise<PreparedRestore> {
   const [first, ...later] = taken as readonly [TakenStream, ...TakenStream[]];
   const histories = later.length > 0 ? await Array.fromAsync(taken, ({ saved }) => saved.history()) : undefined;
-  const source = histories ? (await mergeHistories(histories as [History])).source : first.saved.source;
+  const source = histories ? (await mergeHistories(histories as [History], { keepOrder })).source : first.saved.source;
   const own = withoutAside(first.info.config);
   const config = mayClose ? closedConfig(own, target.version, target.account) : own;
   const described = prepareRestore(source, await source.describe(), target, { ifExists: "merge", config });

@@ -144,7 +144,9 @@ export class ServerSteps implements SwapSteps {
       mayClose: keeps || this.#isTight,
       findLatecomer: async () => (isFree && isStreamed ? await this.#latecomer() : undefined),
     };
-    let prepared = isPutBack ? await preparePutBack(request, content.target) : await content.prepare(request);
+    let prepared = isPutBack
+      ? await preparePutBack(request, content.target, this.order.entry.keepOrder)
+      : await content.prepare(request);
     if (prepared.plan.action === "refuse") throw refusal(prepared);
     this.#noteHeld(prepared);
     const free = async (): Promise<void> => {
