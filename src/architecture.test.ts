@@ -29,7 +29,7 @@ const order: Readonly<Record<string, string>> = {
   "restore/job": "around",
   "restore/journal": "safety pending",
   "restore/send": "copies publish compare",
-  "restore/merge": "report append keys",
+  "restore/merge": "report consumers append keys",
   "restore/site": "shards",
   source: "merge",
   system: "workers files",

@@ -396,6 +396,11 @@ const entries = {
     meaning: "An append has left old messages out, because they would have pushed live ones out. The others are back.",
     hint: "Raise the stream's limits, or wait until it has room. Then run the same command again: it adds nothing twice.",
   },
+  CONSUMER_NOT_FOUND: {
+    exit: ExitCode.failed,
+    meaning: "The backup has no durable consumer with this name.",
+    hint: hintWith`See which consumers have lost their positions: ${suggested`relight undo`}`,
+  },
   CONSUMERS_LEFT: {
     exit: ExitCode.incomplete,
     meaning: "The stream lacks nothing, but a consumer still has the settings that a killed swap gave it.",

@@ -11,6 +11,7 @@ import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts"
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
+import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";
 import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
@@ -34,6 +35,7 @@ export interface UndoFlags
     OneStreamFlags {
   readonly at?: Date | undefined;
   readonly key?: readonly string[] | undefined;
+  readonly consumer?: string | undefined;
 }
 
 /** `relight undo` without a stream. */
@@ -45,15 +47,20 @@ export async function listAccidents(
   const [ofRun] = await accountsOfRun(repository, source, { signal });
   const known = "survey" in source ? await latestEntries(repository) : new Map();
   const { done, failedAccounts } = await ofRun.visit(known, {}, async ({ session, account }) => {
-    const found = await (await Accidents.open(repository, session)).all();
+    const { streams: found, consumers } = await (await Accidents.open(repository, session)).all();
     const streams = [...Map.groupBy(found, ({ stream }) => stream)].map(([stream, own]) => ({
       name: nameToType(session, { account, stream }),
       accidents: own.map((one) => ({ ...toldAccident(one), account })),
     }));
-    return { account, streams, present: [] };
+    const named = consumers.map((one) => ({
+      name: nameToType(session, { ...one, account }),
+      accident: { ...one, account },
+    }));
+    return { account, streams, consumers: named, present: [] };
   });
   const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
-  return { kind: "listed", streams: done.flatMap(({ streams }) => streams), failedAccounts, exitCode };
+  const [streams, consumers] = [done.flatMap((one) => one.streams), done.flatMap((one) => one.consumers)];
+  return { kind: "listed", streams, consumers, failedAccounts, exitCode };
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */
@@ -68,11 +75,12 @@ export async function undoStream(
   flags: UndoFlags,
 ): Promise<UndoneStream> {
   const { session } = context;
-  const { at: to, key: keys } = flags;
-  const request = { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys } as const;
+  const { at: to, key: keys, consumer } = flags;
+  const request = { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer } as const;
   const chosen = await chooseBackups(repository, session, request);
-  const { accidents } = chosen;
-  if (accidents[0]) await context.onEvent({ kind: "accident", accident: accidents[0] });
+  const { accidents, consumerAccident } = chosen;
+  const text = consumerAccident ? consumerAccidentText(consumerAccident) : accidents[0] && accidentText(accidents[0]);
+  if (text) await context.onEvent({ kind: "accident", text });
   const options = await optionsToRestore(repository, chosen);
   const results = await restoreSources(context, session, {
     ...engineOptions(
@@ -88,15 +96,23 @@ export async function undoStream(
   const limits = skipped ? limitsWithoutRoom(chosen, skipped) : [];
   const refusal = limits.length > 0 ? noRoom(name, limits, to) : undefined;
   const wholeBucket = !to && accidents.length === 0 && !skipped?.config.mirror ? skipped?.keys : undefined;
+  const isIdle = skipped !== undefined && consumer === undefined;
+  const { former = [] } = isIdle && !to ? await (await Accidents.open(repository, session)).ofConsumers(entry) : {};
   return {
     kind: "undone",
     name,
     accidents,
+    consumers: consumerAccident ? [consumerAccident] : consumerAccidents(entry, former),
+    otherConsumers: consumerAccidents(entry, former),
     results,
     refusal,
     nextTry: wholeBucket
       ? askForTime(wholeBucket)
-      : skipped && (to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped)),
+      : isIdle
+        ? to
+          ? await beforeAccident(session, repository, entry, to)
+          : beforeQueuePurge(entry, skipped)
+        : afterMove(results[0]?.plan, to),
     exitCode: refusal?.exitCode ?? exitCodeOfRestore(results),
   };
 }
@@ -146,6 +162,17 @@ function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePl
   // The summary has the command for an unclear case.
   if (!merge || config.retention === "limits" || merge.isUnclear) return undefined;
   return { why: "If it was purged all the same, name a time before that, such as that of a backup", to: takenAt };
+}
+
+/** What the undo of a consumer leaves to do. */
+function afterMove(plan: RestorePlan | undefined, to: Date | undefined): NextTry | undefined {
+  const { moves: [move] = [], isAlone } = plan?.merge?.moved ?? {};
+  if (!isAlone) return undefined;
+  if (move?.gone && move.backup) {
+    return { why: "If that backup has the messages that the stream lacks, this brings them back", to: move.backup };
+  }
+  if (plan?.action !== "skip" || to) return undefined;
+  return { why: `To deliver again what it has acknowledged since some time, add ${Flag.at} with that time` };
 }
 
 /** Nothing tells an accident from the other writes of a bucket, and a wrong time would take good values back. */

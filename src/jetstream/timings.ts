@@ -10,6 +10,8 @@ export const timings = {
   reachOrigin: { withinMs: 45_000, everyMs: 250 },
   /** A leader that steps down names its successor, so this is quicker than an election. */
   stepDown: { withinMs: 5_000, everyMs: 250 },
+  /** A consumer's leader may have a message a moment before the stream's leader has stored it. */
+  leaderCatchesUp: { withinMs: 1_000, everyMs: 100 },
   /** Until every server of a busy cluster knows a new stream or consumer. */
   assignment: { withinMs: 10_000, everyMs: 100 },
   /** Until all replicas have a change. It is enough to copy a few GB from one server to another. */

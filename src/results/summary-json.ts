@@ -18,6 +18,7 @@ import type { Snapshot, Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
 import type { Accident } from "../restore/choose/accident.ts";
+import type { ConsumerAccident } from "../restore/choose/consumer-accident.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
 import type { Change } from "../web/server/changes/change-log.ts";
@@ -68,6 +69,8 @@ interface Summaries {
     WithLossReport & {
       /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
       readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
+      /** The consumers that have lost their positions. With `--consumer`: the one that is put back. */
+      readonly consumers?: readonly ConsumerAccident[] | undefined;
       readonly streams: readonly RestoreResultJson[];
       /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
       readonly cancelled?:

@@ -137,6 +137,11 @@ export class RepositorySource implements BackupSource {
     return await new RepositorySource(this.repository, { entry }).describe();
   }
 
+  /** The stream's last backup or followed state. */
+  async newestEntry(): Promise<StreamEntry> {
+    return (await this.#latest()).get(keyOf(this.state.entry)) ?? this.state.entry;
+  }
+
   async close(): Promise<void> {
     this.#opened = undefined;
   }

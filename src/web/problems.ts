@@ -28,6 +28,7 @@ export const unreadableTitle = "The repository cannot be read.";
 /** `who`: one stream by its name, or a number of streams. `has` agrees with it. */
 const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> = {
   history: (who, has) => `${who} ${has} lost data.`,
+  consumer: (who) => `A consumer of ${who} skips messages.`,
   site: () => "Somebody has to say which site these servers are.",
   unencrypted: () => "Backups are stored unencrypted.",
   cluster: () => "The cluster is in trouble.",

@@ -46,7 +46,7 @@ describe("the messages that were read just before an accident", { concurrency: t
       await following.interrupted("S");
       assert.equal((await following.snapshot()).losses.length, 1);
 
-      const [accident] = await (await Accidents.open(story.repository, session)).all();
+      const [accident] = await (await Accidents.open(story.repository, session)).all().then(({ streams }) => streams);
       assert.deepEqual([accident?.kind, accident?.messages], [kind, 30]);
       const at = new Date(accident?.backup ?? "");
       assert.deepEqual((await momentOf(story.repository, "S", at)).warnings, []);

@@ -70,7 +70,7 @@ describe("the server's word for a chain", () => {
       await publish(session, "c", 1);
       await following.caughtUp("S");
       assert.deepEqual(await payloads(story.repository), { a: 10, c: refill + 1 });
-      const [accident] = await (await Accidents.open(story.repository, session)).all();
+      const [accident] = await (await Accidents.open(story.repository, session)).all().then(({ streams }) => streams);
       assert.deepEqual(await payloads(story.repository, new Date(accident?.backup ?? "")), { a: 10, b: 50 });
       assert.deepEqual((await following.snapshot()).snapshot.unexpected, []);
     });

@@ -38,7 +38,10 @@ describe("a loss of messages that only the log has", () => {
         await cause(story);
         if (isAlive) await following.interrupted("S");
         const found = async (): Promise<unknown> =>
-          (await (await Accidents.open(repository, server.session)).all()).map((one) => [one.kind, one.messages]);
+          (await (await Accidents.open(repository, server.session)).all().then(({ streams }) => streams)).map((one) => [
+            one.kind,
+            one.messages,
+          ]);
         assert.deepEqual(await found(), [[kind, 100]]);
         assert.equal((await findInRepository(repository)).backups[0]?.backup.messages, 100);
 
@@ -59,7 +62,9 @@ describe("a loss of messages that only the log has", () => {
         for (const folder of ["logs/", "confirmations/"])
           for (const { name } of await story.store.list(folder)) await story.store.delete(name);
         await story.forgetAll();
-        const [accident] = await (await Accidents.open(repository, server.session)).all();
+        const [accident] = await (await Accidents.open(repository, server.session))
+          .all()
+          .then(({ streams }) => streams);
         assert.deepEqual(
           (await momentOf(await story.open(), "S", new Date(accident?.backup ?? ""))).messages,
           messages,

@@ -64,7 +64,7 @@ describe("following with a key that cannot read messages", () => {
       await story.publish("S", 5);
       await following.caughtUp("S");
 
-      const accidents = await (await Accidents.open(repository, server.session)).all();
+      const accidents = await (await Accidents.open(repository, server.session)).all().then(({ streams }) => streams);
       assert.deepEqual(
         accidents.map((one) => [one.kind, one.messages]),
         [[kind, 100]],
@@ -76,7 +76,10 @@ describe("following with a key that cannot read messages", () => {
       );
       await story.restore({ at: new Date(accidents[0]?.backup ?? "") }, { ifExists: "merge", repository });
       assert.equal((await server.session.api.streamInfo("S")).state.messages, 105);
-      assert.deepEqual(await (await Accidents.open(repository, server.session)).all(), []);
+      assert.deepEqual(
+        await (await Accidents.open(repository, server.session)).all().then(({ streams }) => streams),
+        [],
+      );
     });
   }
 });

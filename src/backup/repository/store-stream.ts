@@ -8,11 +8,13 @@ import { ifWritable } from "../../repository/reports/reports.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
 import { hasOpenLoss, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { readConsumerStates } from "./consumer-states.ts";
+import { findConsumersAhead, skippingText } from "./consumers-ahead.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
 import { comparedInFull, overdue } from "./due-slice.ts";
@@ -64,13 +66,29 @@ export async function storeStream(
   }
   if ((disagrees || (before && hasOpenLoss(before))) && context.restores.postpones({ account, stream: name }))
     return undefined;
+  const ahead = await findConsumersAhead(context, session, seen.info, consumers);
+  const noteSkipping = (former: StreamRecord["former"]): void => {
+    const text = skippingText(ahead, former);
+    if (text) note("consumer-ahead", text);
+  };
   const isInDoubt = disagrees || (before !== undefined && context.isSuspect(before));
   const early: CheckedBackup | undefined =
     last && loss?.diverged !== undefined
       ? { kind: "diverged", reason: loss.diverged }
       : last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
   const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
-  if (before && intact?.isWhole && isUnchanged && isRight && context.restores.since(before).length === 0) {
+  const isAheadKnown = ahead.every((one) =>
+    known?.former?.some(({ name, cause }) => name === one && cause === "ahead"),
+  );
+  if (
+    before &&
+    intact?.isWhole &&
+    isUnchanged &&
+    isRight &&
+    isAheadKnown &&
+    context.restores.since(before).length === 0
+  ) {
+    noteSkipping(known?.former);
     const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared, isSafety };
     return { entry, how: "unchanged", unexpected, isHeld };
   }
@@ -102,6 +120,11 @@ export async function storeStream(
     const { deletion, reason } = earlier[0];
     earlier[0] = { ...earlier[0], deletion: { ...deletion, ...keys.deletion }, reason: keys.reason ?? reason };
   }
+  const former = formerConsumers(
+    last && { record: last.record, takenAt: last.entry.takenAt, restores: context.restores.since(last.entry) },
+    { config: info.config, consumers, ahead, sequences: live, isContinued: continued !== undefined, at: takenAt },
+  );
+  noteSkipping(former);
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, known);
   const record: StreamRecord = {
@@ -124,6 +147,7 @@ export async function storeStream(
     before: earlier,
     keyLevel: keys.level,
     lowered: continued && limitsLowered(continued, info.config, takenAt),
+    former: former.length > 0 ? former : undefined,
     serverId: info.config.storage === "memory" ? session.api.connection.info?.server_id : undefined,
   };
   const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));

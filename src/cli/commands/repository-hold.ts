@@ -6,6 +6,7 @@ import { suggested } from "../../hints/shell-command.ts";
 import type { ReleasePlan } from "../../maintenance/release/release-stream.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { consumerNames } from "../../restore/plan/consumer-names.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { shownName } from "../../text/visible-text.ts";
@@ -140,10 +141,12 @@ function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {
     printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
 }
 
-function printReleasedStream({ entry, kept, isGone }: ReleasePlan, dryRun: boolean): void {
+function printReleasedStream({ entry, kept, isGone, skipping }: ReleasePlan, dryRun: boolean): void {
   const { account, stream } = entry;
+  const who = skipping && consumerNames(skipping.map((name) => ({ name })));
+  if (who) printText(`${dryRun ? "Would accept" : "Accepted"} that ${who} of ${account}/${stream} skipped messages.\n`);
   if (kept.length === 0) {
-    printText(`Nothing to release: no earlier ${stream} is kept.\n`);
+    if (!who) printText(`Nothing to release: no earlier ${stream} is kept.\n`);
     return;
   }
   printText(`${dryRun ? "Would release" : "Released"} the kept backups of ${account}/${stream}:\n`);

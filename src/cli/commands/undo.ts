@@ -28,6 +28,7 @@ import { withSession } from "../run-command.ts";
 interface Flags extends RepositoryFlags {
   readonly at?: Date;
   readonly key?: readonly string[];
+  readonly consumer?: string;
   readonly config?: string;
   readonly cancel?: boolean;
   readonly safetyDir?: string;
@@ -54,11 +55,25 @@ export function registerUndo(parent: Command): void {
           "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
           "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +
           "A KV bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
-          "that were overwritten or deleted need --at.",
+          "that were overwritten or deleted need --at.\n\n" +
+          "With --consumer, it puts a consumer back where it was before it was deleted or created again, or at the time of --at.\n" +
+          "No message is changed. The server resets the consumer if it can, and otherwise the stream is built again.",
       )
       .addOption(flagOption("at", "bring back what the stream had at this time; a KV bucket goes back to it"))
       .addOption(flagOption("key"))
-      .addOption(flagOption("cancel").conflicts(["at", "key", "append", "liftMaxAge"]))
+      .addOption(
+        flagOption("consumer").conflicts([
+          "key",
+          "append",
+          "liftMaxAge",
+          "config",
+          "storage",
+          "replicas",
+          "cluster",
+          "tag",
+        ]),
+      )
+      .addOption(flagOption("cancel").conflicts(["at", "key", "consumer", "append", "liftMaxAge"]))
       .addOption(flagOption("streamConfig", "give the stream this configuration (JSON) in a swap"))
       .addOption(toSiteOption())
       .addOption(yesOption())
@@ -72,6 +87,7 @@ export function registerUndo(parent: Command): void {
       "undo ORDERS",
       "undo ORDERS --append",
       "undo ORDERS --at 2026-12-18T03:10:00Z --dry-run",
+      "undo ORDERS --consumer ship",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
@@ -87,7 +103,12 @@ export function registerUndo(parent: Command): void {
   );
 }
 
-function checkFlags(stream: string | undefined, { at, key, cancel }: Flags): void {
+function checkFlags(stream: string | undefined, { at, key, cancel, consumer }: Flags): void {
+  if (stream === undefined && consumer !== undefined) {
+    throw new RelightError("USAGE", `${Flag.consumer} needs the name of a stream`, {
+      hint: hintWith`See which consumers have lost their positions: ${suggested`relight undo`}`,
+    });
+  }
   if (stream === undefined && cancel) throw new RelightError("USAGE", `${Flag.cancel} needs the name of a stream`);
   if (stream === undefined && at) {
     throw new RelightError("USAGE", `${Flag.at} needs the name of a stream`, {
@@ -137,10 +158,10 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
 /** The notes of an undo whose safety backup is stored in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
   const flags = command.opts<Flags>();
-  const { at, key, config, site: siteName, toSite } = flags;
+  const { at, key, consumer, config, site: siteName, toSite } = flags;
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
-    ...optionWords({ at: at?.toISOString(), key, config, asOf, site: siteName, toSite }),
+    ...optionWords({ at: at?.toISOString(), key, consumer, config, asOf, site: siteName, toSite }),
     ...choiceWords(flags, flagsOfRestores),
     ...repository,
     ...connection,

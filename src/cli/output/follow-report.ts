@@ -4,7 +4,7 @@ import type { RepositoryBackup } from "../../backup/repository/backup-to-reposit
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import { hintOf } from "../../errors.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { needsUndo } from "../../repository/snapshots/snapshot.ts";
 import { followEventJson, followedSnapshotJson } from "../../results/follow-event-json.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
@@ -40,7 +40,7 @@ function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBa
   for (const warning of repackWarnings(repack)) printWarning(`${warning}\n`);
   if (clockWarning !== undefined) printWarning(`${clockWarning}\n`);
   printUnexpected(unexpected, (one) => (one.stream === "*" ? one.account : keyOf(one)));
-  printUndoCommands(unexpected.filter(isLoss), undefined);
+  printUndoCommands(unexpected.filter(needsUndo), undefined);
   const stored = results.filter(({ status }) => status === "stored").length;
   printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);
 }

@@ -7,7 +7,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { needsUndo } from "../../repository/snapshots/snapshot.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -92,7 +92,7 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   for (const one of postponed)
     printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
   for (const one of blocked) printText(`NOTE    ${nameOf(one)}: its clients wait, because a restore has not ended\n`);
-  const lost = [...unexpected.filter(isLoss), ...blocked];
+  const lost = [...unexpected.filter(needsUndo), ...blocked];
   const found = new Set(lost.map(keyOf));
   const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;
   printUndoCommands(lost, connectionOf, backup.goneAccounts);

@@ -5,6 +5,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { type Accident, accidentText, isLaterLimit } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
+import { type ConsumerAccident, consumerAccidentText } from "../../restore/choose/consumer-accident.ts";
 import { lossReportOf } from "../../restore/job/restore-result.ts";
 import type { CancelledUndo } from "../../restore/merge/cancel-undo.ts";
 import { fewMerges } from "../../restore/merge/report/many-merges.ts";
@@ -30,6 +31,8 @@ interface StreamAccidents {
 export interface ListedAccidents {
   readonly kind: "listed";
   readonly streams: readonly StreamAccidents[];
+  /** `name`: what a command has to call the stream. */
+  readonly consumers: readonly { readonly name: string; readonly accident: ConsumerAccident }[];
   readonly failedAccounts: readonly FailedAccount[];
   readonly exitCode: ExitCode;
 }
@@ -44,6 +47,10 @@ export interface NextTry {
 
 export interface UndoneStream extends StreamAccidents {
   readonly kind: "undone";
+  /** The accident of the consumer that was named, or else `otherConsumers`. */
+  readonly consumers: readonly ConsumerAccident[];
+  /** If nothing came back: the consumers that have lost their positions. */
+  readonly otherConsumers: readonly ConsumerAccident[];
   /** They were printed as they came. */
   readonly results: readonly StreamRestoreResult[];
   readonly refusal: RelightError | undefined;
@@ -61,17 +68,19 @@ export interface CancelledStream extends CancelledUndo {
 export type UndoResult = (ListedAccidents | UndoneStream | CancelledStream) & { readonly route?: Route | undefined };
 
 /** `accident`: the one that is about to be undone. */
-export type UndoEvent = RestoreEvent | { readonly kind: "accident"; readonly accident: Accident };
+export type UndoEvent = RestoreEvent | { readonly kind: "accident"; readonly text: string };
 
 const merge = restoreEvents();
 
 export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
   eventText: (event, screen) =>
-    event.kind === "accident" ? printText(`${accidentText(event.accident)}.\n`) : merge.eventText(event, screen),
+    event.kind === "accident" ? printText(`${event.text}.\n`) : merge.eventText(event, screen),
   eventJson: (event) => event.kind !== "accident" && merge.eventJson(event),
   text: (result) => {
-    if (result.kind === "listed") printListed(result);
-    else if (result.kind === "undone") printUndone(result);
+    if (result.kind === "listed") {
+      printListed(result);
+      printConsumers(result.consumers);
+    } else if (result.kind === "undone") printUndone(result);
     else printCancelled(result);
   },
   json: (result, exitCode) => {
@@ -86,10 +95,13 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
 
 function undoJson(result: UndoResult) {
   if (result.kind === "undone") {
-    const { accidents, results } = result;
-    return { accidents, streams: results.map(restoreResultJson), ...lossSummaryJson(lossReportOf(results)) };
+    const { accidents, consumers, results } = result;
+    return { accidents, consumers, streams: results.map(restoreResultJson), ...lossSummaryJson(lossReportOf(results)) };
   }
-  if (result.kind === "listed") return { accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] };
+  if (result.kind === "listed") {
+    const consumers = result.consumers.map(({ accident }) => accident);
+    return { accidents: result.streams.flatMap(({ accidents }) => accidents), consumers, streams: [] };
+  }
   const { wasBegun, faults, notes } = result;
   return { accidents: [], streams: [], cancelled: { was_begun: wasBegun, faults, notes } };
 }
@@ -122,12 +134,27 @@ function printListed({ streams }: ListedAccidents): void {
   printText(suggest(hintWith`${more} have lost data, which ${Flag.json} lists. For all of them:\n  ${command}\n`));
 }
 
+/** The newest accidents come first, and a consumer that skips messages before them. */
+function printConsumers(consumers: ListedAccidents["consumers"]): void {
+  const rank = ({ kind, backup }: ConsumerAccident): string => `${Number(kind === "ahead")} ${backup}`;
+  const sorted = consumers.toSorted((a, b) => rank(b.accident).localeCompare(rank(a.accident)));
+  for (const { name, accident } of sorted.slice(0, fewMerges)) {
+    const where = name === accident.stream ? "" : `In ${accident.account}: `;
+    const doubt = accident.kind === "ahead" ? "" : " If that was not meant:";
+    const command = suggested`relight undo ${name} --consumer ${accident.consumer}`;
+    printText(suggest(hintWith`${where}${consumerAccidentText(accident)}.${doubt}\n  ${command}\n`));
+  }
+  const more = sorted.length - fewMerges;
+  if (more > 0) printText(`And ${countText(more, "more consumer")}, which ${Flag.json} lists.\n`);
+}
+
 function printUndone(undone: UndoneStream): void {
   // The summary names a later limit.
   printEarlier({ ...undone, accidents: undone.accidents.filter((one) => !isLaterLimit(one, undone.accidents)) });
   if (undone.nextTry) printNextTry(undone.name, undone.nextTry);
   if (undone.refusal) reportError(undone.refusal);
   printLossSummary(lossReportOf(undone.results));
+  printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
 }
 
 function printNextTry(name: string, { why, to }: NextTry): void {

@@ -96,6 +96,11 @@ export const restoreFlags = {
     type: "texts",
     help: "only these keys or objects, such as 'db.*'; may be repeated",
   },
+  consumer: {
+    name: "--consumer",
+    value: "<name>",
+    help: "put this consumer back to its old position, and change no message",
+  },
   cancel: { name: "--cancel", help: "end a killed undo that has not saved the stream yet, and release its consumers" },
   updateStreams: {
     name: "--update-streams",

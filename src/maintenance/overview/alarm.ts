@@ -41,6 +41,8 @@ export type AlarmKind =
    * knows. Or a replica is damaged.
    */
   | "cluster"
+  /** A consumer is or was ahead of its stream, and so skips messages. */
+  | "consumer"
   /** A stream vanished, was created anew, or lost messages that it had. */
   | "history";
 

@@ -2,6 +2,7 @@ import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggeste
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
+import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -73,6 +74,7 @@ export function alarmsOf(
     ...replicaAlarms(facts),
     ...unfinishedAlarms(facts),
     ...losses,
+    ...consumerAlarms(facts, overview, losses),
     ...contentAlarms(facts, overview),
     ...(facts.newest.alarms?.content.lasting ?? []).filter(isSeenByAgent),
   ];
@@ -92,7 +94,8 @@ export function alarmsOf(
 export function withoutExplained(alarms: readonly Alarm[], told: ReadonlySet<string>): readonly Alarm[] {
   const explained = new Set(alarms.flatMap(({ streams = [] }) => streams));
   const isExplained = ({ kind, account, stream }: Alarm): boolean =>
-    (kind === "history" || kind === "stream-not-backed-up") && explained.has(`${account}/${stream}`);
+    (kind === "history" || kind === "consumer" || kind === "stream-not-backed-up") &&
+    explained.has(`${account}/${stream}`);
   return alarms.filter((alarm) => told.has(alarm.id) || !isExplained(alarm));
 }
 

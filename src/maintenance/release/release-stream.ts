@@ -29,6 +29,8 @@ export interface ReleasePlan {
   readonly isGone: boolean;
   /** The backups that are kept until they are released, newest first. */
   readonly kept: readonly KeptStream[];
+  /** The consumers that have skipped messages, because they were ahead of the stream. */
+  readonly skipping?: readonly string[] | undefined;
 }
 
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
@@ -89,11 +91,13 @@ async function planOf(repository: Repository, entry: StreamEntry, isNamed: boole
       messages: entry.messages,
       reason: "a restore has brought back only a part of it",
     });
-  for (const earlier of (await repository.readRecord(entry.record)).before) {
+  const { before, former = [] } = await repository.readRecord(entry.record);
+  for (const earlier of before) {
     const { takenAt, live } = await repository.readRecord(earlier.record);
     kept.push({ takenAt, messages: live.count, reason: earlier.reason });
   }
-  return { entry, isGone, kept };
+  const skipping = former.filter(({ cause }) => cause === "ahead").map(({ name }) => name);
+  return { entry, isGone, kept, ...(skipping.length > 0 && { skipping: [...new Set(skipping)] }) };
 }
 
 /** Until the next backup, only the record of that restore shows the loss. */
@@ -125,8 +129,8 @@ export async function releaseStreams(
   const plans = await planReleases(repository, wanted);
   const entries = new Map(run.known);
   let isChanged = false;
-  await inParallel(plans, atOnce, async ({ entry, isGone, kept }) => {
-    if (kept.length === 0) return;
+  await inParallel(plans, atOnce, async ({ entry, isGone, kept, skipping }) => {
+    if (kept.length === 0 && !skipping) return;
     const { account, stream, takenAt } = entry;
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];
     if (until) await writeRelease(repository, { account, stream, until });
@@ -141,6 +145,8 @@ export async function releaseStreams(
 }
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
-  const { record, packs } = await storeRecord(run, { ...(await repository.readRecord(entry.record)), before: [] });
+  const known = await repository.readRecord(entry.record);
+  const former = known.former?.filter(({ cause }) => cause !== "ahead");
+  const { record, packs } = await storeRecord(run, { ...known, before: [], former });
   return { ...entry, beforeLosses: undefined, record, packs };
 }

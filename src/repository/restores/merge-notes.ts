@@ -7,6 +7,7 @@ import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
+import type { ConsumerMoves } from "./consumer-move.ts";
 import { OpenInBackups } from "./open-in-backups.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 
@@ -32,6 +33,7 @@ export interface MergeNote {
   readonly consumers?: readonly string[] | undefined;
   /** Its consumers go back, so that they get all messages in order. */
   readonly keepOrder?: boolean | undefined;
+  readonly moved?: ConsumerMoves | undefined;
   /** What it takes messages from, oldest first. */
   readonly backups: readonly NotedState[];
   /** The live streams that it has saved before it deleted them, oldest first. */

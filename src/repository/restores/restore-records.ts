@@ -67,6 +67,8 @@ export interface RestoredStream {
   readonly source?: string | undefined;
   /** How many messages, keys or objects came back. */
   readonly returned: number;
+  /** The consumers that it has put back to an earlier position of their own. */
+  readonly movedConsumers?: readonly string[] | undefined;
   /** The held snapshot with the stream as it was before. */
   readonly safety?: string | undefined;
   /** The servers that got it: see `siteOf`. Empty where the repository was opened for their site. */

@@ -1,8 +1,12 @@
-import { countText, groupDigits } from "../../text/text.ts";
+import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 
 /** What a restore did, for people: "replaced with 5,000 messages". Pure. */
-export function restoreText({ action, returned, after, source, isElsewhere, stream }: RestoreRecord): string {
+export function restoreText(record: RestoreRecord): string {
+  const { action, returned, after, source, isElsewhere, stream, movedConsumers = [] } = record;
+  const moved = shortNameList(movedConsumers.map((name) => `"${name}"`));
+  if (moved && returned === 0)
+    return `${movedConsumers.length === 1 ? `consumer ${moved} was` : `consumers ${moved} were`} put back`;
   const noun = action !== "keys" ? "message" : stream.startsWith("OBJ_") ? "object" : "key";
   const what = {
     create: `created with ${countText(returned, noun)}`,

@@ -40,12 +40,21 @@ const losses = ["vanished", "created-anew", "went-back", "messages-lost"] as con
 export interface Unexpected {
   readonly account: string;
   readonly stream: string;
-  readonly code: (typeof losses)[number] | "consumers-missing" | "differed" | "incomplete" | "failed" | "restarted";
+  readonly code:
+    | (typeof losses)[number]
+    | "consumers-missing"
+    | "consumer-ahead"
+    | "differed"
+    | "incomplete"
+    | "failed"
+    | "restarted";
   readonly text: string;
 }
 
 /** Whether the server has lost data that the previous backup contains. */
 export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean => losses.some((loss) => loss === code);
+
+export const needsUndo = (one: Pick<Unexpected, "code">): boolean => isLoss(one) || one.code === "consumer-ahead";
 
 /** The result of one run. It is written last, when all its packs are durable. */
 export interface Snapshot {

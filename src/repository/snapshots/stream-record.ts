@@ -1,5 +1,5 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
+import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
@@ -67,6 +67,8 @@ export interface StreamRecord {
   readonly keyLevel?: KeyLevel | undefined;
   /** The last time that limits were lowered, if that was lately. An undo goes back to before it. */
   readonly lowered?: LoweredLimits | undefined;
+  /** The positions that consumers have lost lately, oldest first. An undo goes back to them. */
+  readonly former?: readonly FormerConsumer[] | undefined;
   /** Of a stream in memory: the server process that the backup was connected to. */
   readonly serverId?: string | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
@@ -80,6 +82,32 @@ export interface LoweredLimits {
   readonly backup: string;
   readonly from: Limits;
   readonly to: Limits;
+}
+
+/** A durable consumer as it was before it lost its position. Times are RFC 3339. */
+export interface FormerConsumer {
+  readonly name: string;
+  /** `ahead`: its stream went back, and the consumer did not. */
+  readonly cause: "deleted" | "created-anew" | "went-back" | "ahead";
+  readonly foundAt: string;
+  readonly config: ConsumerConfig;
+  readonly created: string;
+  /** It had acknowledged all its messages up to this sequence. */
+  readonly position: number;
+  /** The last backup with that position. Undefined: no backup has the consumer from before it was ahead. */
+  readonly backup?: string | undefined;
+  /** The time of that backup's last message, by the server's clock. The position says nothing about later ones. */
+  readonly lastTime?: string | undefined;
+  /** The consumer that has the name next. */
+  readonly next?: { readonly created: string; readonly start: ConsumerStart } | undefined;
+  /** Of one that is ahead: it has had so many deliveries since that position. */
+  readonly deliveries?: number | undefined;
+}
+
+/** The first message that a consumer was to get: by its sequence, or else by its time. */
+export interface ConsumerStart {
+  readonly sequence?: number | undefined;
+  readonly time?: string | undefined;
 }
 
 /** What a follower has added to a backup. */

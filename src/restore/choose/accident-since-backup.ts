@@ -119,7 +119,10 @@ async function massDeletion(
 }
 
 /** The backup that a followed state builds on. */
-export async function snapshotOf(search: Search, last: StreamEntry): Promise<Pick<Span, "entry" | "record">> {
+export async function snapshotOf(
+  search: Pick<Search, "repository">,
+  last: StreamEntry,
+): Promise<Pick<Span, "entry" | "record">> {
   const { followed, ...place } = last.record;
   const record = await search.repository.readRecord(place);
   const own = { record: place, messages: record.live.count, lastSequence: record.through };

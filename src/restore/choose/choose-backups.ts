@@ -20,6 +20,8 @@ import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import { type Accident, inTimeOrder, isBetweenBackups, isLaterLimit, toldAccident } from "./accident.ts";
+import { chooseConsumer } from "./choose-consumer.ts";
+import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 
 /** What somebody wants back from a repository, in one account. */
@@ -32,6 +34,8 @@ export interface BackupRequest extends Omit<Moment, "withSafety"> {
   readonly account?: string | undefined;
   /** An undo of a bucket: patterns of the keys or objects that are meant. */
   readonly keys?: readonly string[] | undefined;
+  /** An undo only puts this consumer back. `at` is then the time of its position. */
+  readonly consumer?: string | undefined;
 }
 
 /** What the repository alone says about a request. */
@@ -50,7 +54,8 @@ export interface ChosenBackups {
   readonly states: readonly StreamState[];
   /** What an undo has found, the last one first. It undoes only that one. */
   readonly accidents: readonly Accident[];
-  readonly choices: Pick<Choices, "bucket" | "endsLoss" | "evenIfConsumed" | "limits">;
+  readonly consumerAccident?: ConsumerAccident | undefined;
+  readonly choices: Pick<Choices, "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits">;
 }
 
 /**
@@ -97,7 +102,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
   let gone: readonly StreamEntry[] = [];
   const states = await selectStreams(repository, {
     snapshot,
-    at,
+    at: request.consumer === undefined ? at : undefined,
     latestAt,
     streams,
     account,
@@ -122,7 +127,12 @@ const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
   purpose === "merge" && snapshot === "latest" && at === undefined;
 
 async function chooseForUndo(repository: Repository, session: Session, plain: ChosenBackups): Promise<ChosenBackups> {
-  const { at: to, keys } = plain.request;
+  const { at: to, keys, consumer: name } = plain.request;
+  if (name !== undefined) {
+    const { entry } = plain.states[0] as StreamState;
+    const { undo, accident } = await chooseConsumer(repository, session, entry, { name, at: to });
+    return { ...plain, consumerAccident: accident, choices: { consumer: undo, endsLoss: false } };
+  }
   const bucket = { to, keys };
   if (to) {
     const states = await withLeftByRepair(repository, session, plain.states);

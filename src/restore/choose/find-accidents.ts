@@ -21,6 +21,7 @@ import {
 } from "../../repository/restores/restore-records.ts";
 import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
@@ -35,10 +36,14 @@ import {
   isSameStart,
 } from "./accident.ts";
 import { accidentSinceBackup, lastStates, type Search } from "./accident-since-backup.ts";
+import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents, unreportedAccident } from "./earlier-accidents.ts";
+import { formerPositions } from "./former-positions.ts";
 import { limitAccident } from "./limit-accident.ts";
 import { LossesInLog } from "./losses-in-log.ts";
 import { withRestoredParts } from "./restored-parts.ts";
+
+const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
 
 /** How many snapshots are searched for the unreported loss of each of many streams. */
 const searchedForMany = 50;
@@ -69,8 +74,11 @@ export class Accidents {
     return new Accidents(repository, session, restores, reports);
   }
 
-  /** The accidents of all streams, each stream's last one first. */
-  async all(): Promise<readonly FoundAccident[]> {
+  /** The accidents of all streams, each stream's last one first, and those of their consumers. */
+  async all(): Promise<{
+    readonly streams: readonly FoundAccident[];
+    readonly consumers: readonly ConsumerAccident[];
+  }> {
     const { api } = this.#search.session;
     const [account, entries, { streams, missing }] = await Promise.all([
       accountName(api),
@@ -85,9 +93,28 @@ export class Accidents {
       const losses = await this.#of(entry, info, followed);
       const purge = info && losses.length === 0 ? await this.#queuePurge(entry) : undefined;
       const lowered = await limitAccident(this.#search, entry, info, { isListed: true });
-      return withLimit(purge && !purge.isUnclear ? [purge] : losses, lowered);
+      // The undo of a stream that has lost its sequences places its consumers too.
+      const former =
+        info && !losses.some(changesSequences) ? await formerPositions(this.#search, entry, info, true) : [];
+      const streams = withLimit(purge && !purge.isUnclear ? [purge] : losses, lowered);
+      return { streams, consumers: consumerAccidents(entry, former) };
     });
-    return (await Array.fromAsync(found)).flat();
+    const all = await Array.fromAsync(found);
+    return { streams: all.flatMap(({ streams }) => streams), consumers: all.flatMap(({ consumers }) => consumers) };
+  }
+
+  /**
+   * The positions that the consumers of a stream have lost, and an open loss that has taken the stream's sequences.
+   * `last`: its last backup.
+   */
+  async ofConsumers(
+    last: StreamEntry,
+  ): Promise<{ readonly loss: FoundAccident | undefined; readonly former: readonly FormerConsumer[] }> {
+    const info = await findLed(this.#search.session, last.stream);
+    const loss = (await this.#of(last, info)).find(changesSequences);
+    const isReadable = info && loss?.kind !== "unfinished";
+    const isContinued = !loss || loss.backup < last.takenAt;
+    return { loss, former: isReadable ? await formerPositions(this.#search, last, info, isContinued) : [] };
   }
 
   /**

@@ -161,7 +161,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   /** `since` is empty if the note needs a new one. */
-  #noteOf({ config, consumers, keepOrder, backups }: BegunSwap): MergeNote {
+  #noteOf({ config, consumers, keepOrder, moved, backups }: BegunSwap): MergeNote {
     const before = this.#notes.get(config.name);
     const isAfterRestore = (before?.since ?? "") > (this.#restores.get(config.name)?.at ?? "");
     return {
@@ -171,6 +171,7 @@ export class RepositoryJournal implements SwapJournal {
       config,
       consumers: consumers ?? before?.consumers,
       keepOrder: keepOrder ?? before?.keepOrder,
+      moved,
       backups: backups.flatMap((one) => (one instanceof RepositorySource ? [noteOfState(one.state)] : [])),
       saved: before?.saved ?? [],
       complete: before?.complete,

@@ -1,4 +1,5 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { RestoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { RestoredInstead } from "./pending/pending-restore.ts";
@@ -12,6 +13,8 @@ export interface BegunSwap {
   readonly consumers?: readonly string[] | undefined;
   /** The choice of a merge, which holds for the run that finishes it. */
   readonly keepOrder?: boolean | undefined;
+  /** The deleted stream no longer shows which consumers were to be put back. Only a repository keeps it. */
+  readonly moved?: ConsumerMoves | undefined;
   readonly backups: readonly BackupSource[];
   /** Set for a replacement: what the stream gets instead of its messages. */
   readonly instead?: RestoredInstead | undefined;

@@ -76,14 +76,16 @@ export class LossCheck implements LossReview {
       // The flags of a site lead to every account, so a command has to name it.
       typedName: newest && session.api.account !== undefined ? `${newest.state.entry.account}/${stream}` : stream,
     });
-    return { report, compared: judged.flatMap((one) => this.#recordOf(one)) };
+    // The undo of a consumer brings no message back, so only a loss that it has come across is worth a report.
+    const isNews = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
+    return { report: isNews ? report : undefined, compared: judged.flatMap((one) => this.#recordOf(one)) };
   }
 
   async #judge(ended: EndedStream, losses: readonly Loss[], before: StreamInfo | undefined): Promise<Judged[]> {
     const { plan, sources } = ended;
     const { before: endTime, lastSequence } = this.#job.choices.cut?.select ?? {};
     // A stream that exists and is skipped has got nothing of its backup.
-    const read = (ended.done ?? plan.merge ?? plan.keys) ? sources : [];
+    const read = (ended.done ?? plan.merge ?? plan.keys) && !plan.merge?.moved?.isAlone ? sources : [];
     const cases = losses.map((loss) => ({ ...loss, isRead: read.some((source) => isBackupOf(loss, source)) }));
     const chosenAt = plan.action === "skip" && !ended.done ? undefined : chosenAtOf(sources);
     const goesBack = !before || ended.done !== undefined || Boolean(plan.keys?.to);

@@ -5,6 +5,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { warningsOfMessages } from "../../source/merge/merge-histories.ts";
 import { type Choices, changesSettings } from "../plan/choices.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
 import { copyName } from "../plan/live-copies.ts";
 import type { MergePlan, Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { copiesAhead, streamRefusal } from "./append/append-checks.ts";
@@ -36,8 +37,14 @@ interface Choice {
 const renumbers = ({ live, merge }: PlannedMerge): boolean =>
   merge.alignment.newer.last > 0 && (live?.lastSequence ?? 0) > 0;
 
-const obstacleTo = ({ live, unfinished }: PlannedMerge): Refusal | undefined =>
-  live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
+function obstacleTo({ live, unfinished, moved }: PlannedMerge): Refusal | undefined {
+  if (!moved) return live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
+  return {
+    code: "append",
+    text: `${consumerNames(moved.moves)} has to go back, or it skips messages, and an append cannot move it`,
+    hint: `Leave out ${Flag.append}.`,
+  };
+}
 
 /**
  * What the plan of an append needs, if the user wants one, or if the swap would give a work queue's sequences to other

@@ -29,6 +29,8 @@ export interface MergeSituation {
   readonly followsOrigin: boolean;
   /** It is set aside, and would take no message if it were opened. */
   readonly isDeaf: boolean;
+  /** Consumers have to be put back to positions of their own, and only a swap can do that. */
+  readonly movesConsumers?: boolean | undefined;
   /** It is a bucket with writes of its own, which clients may watch. */
   readonly isBucket: boolean;
 }
@@ -59,7 +61,8 @@ export function decideMerge(situation: MergeSituation): MergeDecision {
   const { holder, isLive, lacking, followsOrigin, isDeaf } = situation;
   const outcome = outcomeOf(situation);
   const isReturning = outcome !== "complete" && outcome !== "consumed" && lacking.messages + lacking.consumers > 0;
-  if (!isLive || isReturning || followsOrigin || isDeaf) return { outcome, work: "swap" };
+  const isMoving = outcome !== "complete" && situation.movesConsumers === true;
+  if (!isLive || isReturning || isMoving || followsOrigin || isDeaf) return { outcome, work: "swap" };
   return { outcome, work: holder.stage ? "open" : "none" };
 }
 

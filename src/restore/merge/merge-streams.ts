@@ -3,9 +3,10 @@ import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { originOf } from "../../jetstream/restore-leftovers.ts";
+import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
-import { uncancelled } from "../../system/context.ts";
+import { clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
@@ -29,6 +30,7 @@ import type { PlannedAppend } from "./append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "./append/receipts.ts";
 import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-way.ts";
+import { resetConsumer } from "./consumers/reset-consumer.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
@@ -143,17 +145,15 @@ export class StreamMerges implements Work {
     const work = this.#planned.filter(hasWork);
     await this.#proveRoomOfSmallOnes(work);
     await this.#job.log.announce(work.map(({ config }) => config.name));
-    const ready = [
-      ...(await this.#prepare(work.filter(({ append }) => !append))),
-      ...work.filter(({ append }) => append),
-    ];
+    const ready = [...(await this.#prepare(work.filter((one) => !isInPlace(one)))), ...work.filter(isInPlace)];
     for (const { config } of ready) this.#ready.add(config.name);
     return ready.map((one) => ({
       ...taskOf(this.#job, one, this.#target.tight !== undefined),
       prepared: one.prepared,
       plan: one.prepared.plan,
       awaySince: awaySince(one),
-      run: () => (one.append ? this.#append(one, one.append) : this.#merge(one)),
+      run: () =>
+        one.reset ? this.#reset(one, one.reset) : one.append ? this.#append(one, one.append) : this.#merge(one),
     }));
   }
 
@@ -321,6 +321,18 @@ export class StreamMerges implements Work {
     return appendToStream(this.#job, shared, planned, append);
   }
 
+  async #reset(planned: PlannedMerge, move: ConsumerMove): Promise<StreamRestoreResult> {
+    const { session, context } = this.#job;
+    const { plan } = planned.prepared;
+    const started = clockOf(context).now();
+    const notes = await resetConsumer(context, session.api, planned.live?.info as StreamInfo, move);
+    const info = await session.api.streamInfo(plan.stream);
+    await this.#record(planned, { info });
+    const outcome = { mismatches: [], consumers: [], arrived: 0, notes };
+    const seconds = (clockOf(context).now() - started) / 1000;
+    return { stream: plan.stream, status: "restored", plan, done: { plan, info, doubts: [], seconds, outcome } };
+  }
+
   /** Records a merge, and with it what the receipts of appends say. Returns a note if those have to stay. */
   async #record(planned: PlannedMerge, done: MergeEnd): Promise<string[]> {
     const { session, context, log, options } = this.#job;
@@ -338,7 +350,10 @@ export class StreamMerges implements Work {
   }
 }
 
-const hasWork = ({ work, append }: PlannedMerge): boolean => work !== "none" || append !== undefined;
+/** Whether it changes the live stream without a swap. */
+const isInPlace = ({ append, reset }: PlannedMerge): boolean => append !== undefined || reset !== undefined;
+
+const hasWork = (one: PlannedMerge): boolean => one.work !== "none" || isInPlace(one);
 
 /** `isOrdered`: the account's limits have given the streams an order already. */
 const taskOf = ({ options }: RestoreJob, one: PlannedMerge, isOrdered: boolean): Task => ({

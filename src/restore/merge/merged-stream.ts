@@ -30,19 +30,20 @@ export async function lacksOnlyExpired({ prepared: { plan }, backups }: PlannedM
 
 /** What a merge did, for the repository. */
 export function mergedStream(
-  { backups, merge, prepared, renumbering, append }: PlannedMerge,
+  { backups, merge, prepared, renumbering, append, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
 ): LoggedStream {
   const { stream } = prepared.plan;
-  const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
+  const whole = prepared.options.cut || moved?.isAlone ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,
     // Without work, it records an append that was killed at its end.
     action: append || (done.appended && prepared.plan.action === "skip") ? "append" : "merge",
     returned: (append?.sequences ?? merge.returning).count,
     appended: done.appended,
-    source: backups[0] && sourceText(backups[0], stream),
+    source: backups[0] && !moved?.isAlone ? sourceText(backups[0], stream) : undefined,
+    movedConsumers: moved?.moves.map(({ name }) => name),
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,
     // The last one is the stream's last backup, which an undo takes anyway.

@@ -69,19 +69,26 @@ function planSwap(
   const consumed = outcome === "consumed" ? found.returning.count : 0;
   const inNoBackup = facts.showsUnseen ? purgedUnseen(merge, live, steps.endBeforeLoss) : null;
   const told = summaryOf({ merge, merged, live, fromCopies, consumed, inNoBackup }, target);
-  const summary = facts.isPartlyRestored ? { ...told, deletedSingly: spanOf(new SequenceRanges()) } : told;
+  const moved = facts.moved && { moves: facts.moved.moves, isAlone: facts.moved.isAlone };
+  const reset = facts.moved?.way === "reset" && work === "none" ? moved?.moves[0] : undefined;
+  const summary = {
+    ...told,
+    ...(facts.isPartlyRestored && { deletedSingly: spanOf(new SequenceRanges()) }),
+    ...(moved && { moved }),
+  };
   const plan: RestorePlan =
     work === "swap"
       ? { ...withFindings(prepared, facts, { merge, merged, target, copies: relatives.copies }), merge: summary }
       : {
           ...prepared.plan,
-          action: work === "open" ? "merge" : "skip",
+          action: work === "open" || reset ? "merge" : "skip",
           warnings: [],
           refusals: [],
           // A killed merge has brought back what there was room for.
           merge: {
             ...summary,
             consumers: [],
+            ...(reset && { way: "reset", waiting: [], refusedSeconds: 0, roomBytes: 0 }),
             ...(facts.isUnclear && { isUnclear: true }),
             ...(unfinished && { removedAgain: [] }),
           },
@@ -92,6 +99,8 @@ function planSwap(
     config: plan.config,
     consumers: plan.expected.consumers,
     keepOrder: merge.keepOrder,
+    moved: facts.moved?.way === "none" ? undefined : moved,
+    reset,
     backups,
     work,
     live,

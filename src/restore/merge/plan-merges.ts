@@ -62,6 +62,7 @@ async function liveBuckets(
   const { as, cut } = choices;
   // The merge of streams refuses these.
   if (as !== undefined || cut?.subjectRules?.length) return [];
+  if (choices.consumer) return [];
   const nameOf = async (source: BackupSource): Promise<string> =>
     source.stream || ((await source.describe().catch(() => undefined))?.config.name ?? "");
   const names = await Array.fromAsync(sources, nameOf);

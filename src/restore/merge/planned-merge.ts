@@ -1,4 +1,5 @@
 import { holderOf } from "../../jetstream/holder.ts";
+import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
@@ -15,6 +16,8 @@ export interface PlannedMerge extends BegunSwap {
   readonly work: MergeDecision["work"];
   /** Set if the lost messages are published at the end of the live stream, in place of a swap. */
   readonly append?: PlannedAppend | undefined;
+  /** Set if the server resets one consumer, in place of a swap. */
+  readonly reset?: ConsumerMove | undefined;
   /** An earlier append has left its journal on the server. */
   readonly hasReceipts: boolean;
   /** Undefined if there is none, or only what a killed merge left half-made. */

@@ -2,6 +2,8 @@ import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { Flag } from "../../hints/flag.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { type Holder, holderOf, isUnfilled } from "../../jetstream/holder.ts";
@@ -9,9 +11,10 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
-import type { Merge } from "../../source/merge/merge-histories.ts";
+import { emptyMerge, type Merge } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
@@ -22,7 +25,9 @@ import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
 import { workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import { planOutdated } from "../swap/swap-errors.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
+import { type PlannedMoves, readMoves } from "./consumers/read-moves.ts";
 import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
 import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
@@ -46,6 +51,8 @@ export interface MergeOrder {
   readonly unfinished: UnfinishedMerge | undefined;
   /** What this run's last plan has given the stream. */
   readonly plannedConfig?: StreamConfig | undefined;
+  /** The consumers that it has put back. They may no longer show why. */
+  readonly plannedMoves?: ConsumerMoves | undefined;
   readonly relatives: Relatives;
 }
 
@@ -58,6 +65,7 @@ export interface MergeFacts {
   readonly newer: History;
   /** All that `newer` lacks. */
   readonly found: Merge;
+  readonly moved: PlannedMoves | undefined;
   /** The stream's configuration, before the choices change it. */
   readonly ownConfig: StreamConfig;
   /** The same with those choices that decide how many messages fit. */
@@ -103,10 +111,12 @@ export async function readMerge(
     });
   }
   const live = info && !isUnfilled(holder) ? await liveHistory(session, info, options.signal) : undefined;
+  const begun = begunMoves(order, holder, options);
+  const isAlone = begun?.isAlone ?? options.consumer !== undefined;
   const { backups, steps, older, hasSaved, isPublished } = await readOlder(
     session,
     order,
-    { holder, live, version },
+    { holder, live, version, isAlone },
     options,
   );
   const ownConfig = ownConfigOf(order, holder, live, older);
@@ -123,14 +133,25 @@ export async function readMerge(
   const isRestored = live !== undefined && Date.parse(lastRestore?.created ?? "") === Date.parse(live.info.created);
   const appends = live && (await options.appends.of(options, live.info));
   const isAppendBegun = appends?.receipts?.isUnfinished ?? false;
-  const found = await steps.find(older, newer, "last", {
-    select: hasSaved ? undefined : options.cut?.select,
-    leaveOut: (older, lacking, alignment) =>
-      findLeftOut(options, session, { older, lacking, alignment, live, appends, parts }),
-    limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
-    isRestored,
-    mayHaveNewTimes: isPublished,
-  });
+  const find = (): Promise<Merge> =>
+    steps.find(older, newer, "last", {
+      select: hasSaved ? undefined : options.cut?.select,
+      leaveOut: (older, lacking, alignment) =>
+        findLeftOut(options, session, { older, lacking, alignment, live, appends, parts }),
+      limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
+      isRestored,
+      mayHaveNewTimes: isPublished,
+    });
+  const lacking = older === live ? { ...emptyMerge(live), startsAtFloors: isPublished } : await find();
+  // The live consumers of a copy that follows its origin to other sequences cannot be placed.
+  const mayMove = live !== undefined && newer === live && !hasSaved;
+  const moved = begun
+    ? { ...begun, way: "swap" as const }
+    : mayMove
+      ? await readMoves({ found: lacking, live, backups, version }, options)
+      : undefined;
+  const found = moved?.way === "swap" ? { ...lacking, moves: moved.moves } : lacking;
+  const absent = (found.moves ?? []).filter(({ name, config }) => config && !consumerNames(newer).includes(name));
   const isProven = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
   const seen = {
     holder,
@@ -139,7 +160,8 @@ export async function readMerge(
     isRestored,
     backupsShowLoss: steps.endBeforeLoss !== undefined,
     isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun || isPartlyRestored,
-    lacking: { messages: found.returning.count, consumers: found.comingBack.size },
+    lacking: { messages: found.returning.count, consumers: found.comingBack.size + absent.length },
+    movesConsumers: moved?.way === "swap",
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
     // A stream with sources that has lived on is only a copy, and keeps its sequences.
     followsOrigin: newer !== live && (Boolean(ownConfig.mirror) || found.alignment.relation !== "continued"),
@@ -170,6 +192,7 @@ export async function readMerge(
     live,
     newer,
     found,
+    moved,
     ownConfig,
     config,
     steps,
@@ -183,6 +206,24 @@ export async function readMerge(
     warnings,
     now,
   };
+}
+
+/**
+ * The moves of this run's last plan, or of a killed run that has blocked the stream. Throws RESTORE_REFUSED if that run
+ * was about something else than the consumer that is named now.
+ */
+function begunMoves(
+  { config, unfinished, plannedMoves }: MergeOrder,
+  { stage }: Holder,
+  { consumer }: PlanMergeOptions,
+): ConsumerMoves | undefined {
+  const killed = unfinished && (unfinished.saved.length > 0 || stage) ? unfinished : undefined;
+  const begun = plannedMoves ?? killed?.moved;
+  if (!consumer || !killed || (begun?.isAlone && begun.moves[0]?.name === consumer.name)) return begun;
+  throw new RelightError("RESTORE_REFUSED", `"${config.name}" is in the middle of another undo or merge`, {
+    context: { stream: config.name },
+    hint: hintWith`Finish that first: ${suggested`relight undo ${config.name}`}`,
+  });
 }
 
 /** The history that comes before the live stream: its backups, and then the streams that a killed merge has saved. */
@@ -199,7 +240,11 @@ async function readOlder(
     holder,
     live,
     version,
-  }: { readonly holder: Holder; readonly live: LiveHistory | undefined } & Pick<RestoreTarget, "version">,
+    isAlone,
+  }: { readonly holder: Holder; readonly live: LiveHistory | undefined; readonly isAlone: boolean } & Pick<
+    RestoreTarget,
+    "version"
+  >,
   { signal, cut, keepOrder: isAsked }: PlanMergeOptions,
 ): Promise<Older> {
   // A note names a backup, but does not say why that was chosen.
@@ -215,7 +260,10 @@ async function readOlder(
   const consumers = new Set([...(unfinished?.consumers ?? []), ...saved.flatMap(consumerNames)]);
   const keepOrder = isAsked || unfinished?.keepOrder;
   const steps = new MergeSteps(session, { config, live, relatives, until, consumers, keepOrder, signal });
-  const backedUp = (await steps.mergeAll(backups)) as History;
+  // The undo of a consumer takes no message from a backup.
+  const own = isAlone ? (saved[0] ?? live) : undefined;
+  if (isAlone && !own) throw planOutdated(config.name);
+  const backedUp = own ?? ((await steps.mergeAll(backups)) as History);
   const { storage } = (live ?? saved.at(-1) ?? backedUp).description.config;
   const isPublished = storage === "memory" && !versionRules(version).memorySnapshots;
   const whole = await withSaved(steps, backedUp, saved, {

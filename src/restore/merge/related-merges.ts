@@ -191,7 +191,14 @@ export class RelatedMerges {
     };
     const planned = await planMerge(
       this.#session,
-      { config, given, unfinished, plannedConfig: member.planned?.config, relatives },
+      {
+        config,
+        given,
+        unfinished,
+        plannedConfig: member.planned?.config,
+        plannedMoves: member.planned?.moved,
+        relatives,
+      },
       this.#target,
       // A swap that is planned again stays a swap.
       member.planned?.work === "swap" ? { ...this.#options, append: false } : this.#options,

@@ -26,6 +26,7 @@ export function swapSummary(
     waiting = [],
     roomBytes = 0,
     inNoBackup = null,
+    moved,
   } = prepared.plan.merge ?? {};
   const merged = first?.merged ?? planned.merged;
   const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies, inNoBackup }, prepared.target);
@@ -40,7 +41,10 @@ export function swapSummary(
     ...overtakenNotes(swapped.overtaken),
     ...swapped.notes,
   ];
-  return { merge: withLateRepeats({ ...summary, mayAppend, waiting, roomBytes }, repeats), notes };
+  return {
+    merge: withLateRepeats({ ...summary, mayAppend, waiting, roomBytes, ...(moved && { moved }) }, repeats),
+    notes,
+  };
 }
 
 const latecomerNote = (messages: number): string =>

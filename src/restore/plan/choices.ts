@@ -1,6 +1,7 @@
 import type { FlagKey } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
+import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Cut } from "../../source/read-edited.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
@@ -43,6 +44,8 @@ export interface Choices {
   readonly append?: boolean | undefined;
   /** A merge: consumers go back and get old messages in order, also where that repeats messages that they have acknowledged. */
   readonly keepOrder?: boolean | undefined;
+  /** A merge only puts this consumer back. */
+  readonly consumer?: ConsumerUndo | undefined;
   /** A merge of one bucket: the moment that a live one goes back to, and patterns of the keys or objects that are meant. */
   readonly bucket?: { readonly to?: Date | undefined; readonly keys?: readonly string[] | undefined } | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
@@ -53,6 +56,15 @@ export interface Choices {
   readonly isOfMany?: boolean | undefined;
   /** The caller restores the origins too, and makes sure that their copies continue where they were. */
   readonly withOrigins?: boolean | undefined;
+}
+
+/** A consumer, and the positions that it has lost. */
+export interface ConsumerUndo {
+  readonly name: string;
+  /** Oldest first. Empty: it has lost none. */
+  readonly former: readonly FormerConsumer[];
+  /** A person has named the time of that position, so all that the consumer has acknowledged since is delivered again. */
+  readonly isToTime?: boolean | undefined;
 }
 
 /** By choice: the flags that set it. */

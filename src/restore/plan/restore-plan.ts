@@ -4,6 +4,7 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { Alignment } from "../../source/merge/align.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { LeftOut } from "../../source/merge/merge-histories.ts";
@@ -128,8 +129,13 @@ export interface MergePlan {
    * messages, and may have given their sequences to others.
    */
   readonly found: "missing" | Alignment["relation"];
-  /** `swap`: the stream is deleted and built again. `append`: the lost messages are published at its end. */
-  readonly way: "swap" | "append";
+  /**
+   * `swap`: the stream is deleted and built again. `append`: the lost messages are published at its end.
+   * `reset`, only for the undo of a consumer: the server moves that, and the stream is not touched.
+   */
+  readonly way: "swap" | "append" | "reset";
+  /** The consumers that go back to positions of their own. */
+  readonly moved?: ConsumerMoves | undefined;
   /** False if the stream's settings rule an append out, or there is no live stream. */
   readonly mayAppend: boolean;
   /** The messages that come back. An append gives them new sequences, and these are the old ones. */

@@ -36,12 +36,14 @@ export interface ConsumersCase {
   readonly keepOrder?: boolean | undefined;
 }
 
-/** Gives each consumer a position from which it gets all that it has not acknowledged. Pure. */
-export function mergeConsumers(stream: ConsumersCase): {
+export interface MergedConsumers {
   readonly consumers: readonly ArchivedConsumer[];
   readonly outcomes: readonly MergedConsumer[];
   readonly past: ReadonlyMap<string, ConsumerPast>;
-} {
+}
+
+/** Gives each consumer a position from which it gets all that it has not acknowledged. Pure. */
+export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
   const { older, newer, comingBack, alignment, unacknowledged } = stream;
   const before = new Map(older.consumers.map((one) => [one.name, one]));
   // The live ones are first: on a work queue, the later of two with overlapping filters is left out.
@@ -183,11 +185,11 @@ const fresh: ConsumerState = {
   redelivered: redelivered([]),
 };
 
-const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
+export const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
   SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence, sequence] as const));
 
 /** Delivery numbers ascend with the sequences, or an acknowledgement would move the floor over a pending message. */
-function stateAt(
+export function stateAt(
   { config, state = fresh }: ArchivedConsumer,
   position: number,
   waiting: SequenceRanges,
@@ -216,7 +218,7 @@ function stateAt(
  * A server takes a state of zeros for none, and then starts the consumer by its deliver policy. One delivery also tells
  * the restored consumer from one that a controller has created.
  */
-function withPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
+export function withPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
   if (state.delivered.consumer > 0 || (config.deliver_policy ?? "all") === "all") return state;
   const begun = { consumer: 1, stream: state.delivered.stream };
   return { ...state, delivered: begun, ackFloor: begun };

@@ -7,12 +7,15 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { isLasting } from "../../jetstream/held-consumer.ts";
+import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import { type Alignment, type AlignOptions, align } from "./align.ts";
 import { firstSince, type History, readOnly } from "./history.ts";
 import { type MergedConsumer, mergeConsumers } from "./merge-consumers.ts";
+import { withMoves } from "./move-consumers.ts";
 import { type Part, readParts } from "./read-parts.ts";
+import { Shifts } from "./shifts.ts";
 import { unacknowledged } from "./unacknowledged.ts";
 import { type RemovedAgain, withinLimits } from "./within-limits.ts";
 
@@ -27,6 +30,8 @@ export interface Merge {
   /** Consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
+  /** Consumers that go back to positions of their own. */
+  readonly moves?: readonly ConsumerMove[] | undefined;
   /** New messages come after this sequence, which a copy has seen. */
   readonly continuesAfter?: number | undefined;
   /** The restore can list no message as pending, as when it creates consumers by request. */
@@ -111,6 +116,23 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   };
 }
 
+/** The merge that brings nothing back into a stream. Pure. */
+export const emptyMerge = (stream: History): Merge => ({
+  older: stream,
+  alignment: {
+    relation: "continued",
+    older: new Shifts(),
+    newer: new Shifts(),
+    fork: stream.lastSequence + 1,
+    overlapsInTime: false,
+  },
+  returning: new SequenceRanges(),
+  removed: [],
+  leftOut: [],
+  comingBack: new Set(),
+  unacknowledged: new Map(),
+});
+
 /**
  * The merged stream, with the configuration of `newer`. That is the history that the merge was found for, or the same
  * stream a little later. Pure.
@@ -119,7 +141,8 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   const { older, alignment, returning } = merge;
   const sequences = returning.union(alignment.newer.placeAll(newer.sequences));
   const lastSequence = Math.max(newer.lastSequence + alignment.newer.last, merge.continuesAfter ?? 0);
-  const { consumers, outcomes, past } = mergeConsumers({ ...merge, newer, sequences, lastSequence });
+  const placed = mergeConsumers({ ...merge, newer, sequences, lastSequence });
+  const { consumers, outcomes, past } = withMoves(placed, merge.moves ?? [], { sequences, returning });
   const histories = newer.sequences.count > 0 ? [older, newer] : [older];
   const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
   const said = {

@@ -101,6 +101,8 @@ export interface StreamDocument {
   readonly events: readonly StreamEvent[];
   /** Of the last backup. */
   readonly consumers: readonly ConsumerRow[];
+  /** The consumers that have lost their positions, as far as backups have seen that. The last one first. */
+  readonly lostConsumers: readonly { readonly name: string; readonly text: string }[];
   /** The repository has every moment of followed streams since then; RFC 3339. Missing: no stream is followed. */
   readonly momentsSince?: string | undefined;
 }
@@ -232,6 +234,8 @@ export interface RestoreRequest {
 export interface UndoRequest extends Pick<RestoreRequest, "account" | "stream" | "append"> {
   /** A bucket goes back to this moment instead; RFC 3339. */
   readonly to?: string | undefined;
+  /** Only this consumer is put back: to its position at `to`, or else to the one that it has lost. */
+  readonly consumer?: string | undefined;
   /** Only this key or object. It is a name, and no pattern. */
   readonly key?: string | undefined;
 }

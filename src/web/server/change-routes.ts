@@ -31,6 +31,7 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
   if (body.incident !== undefined) return services.restore.planIncident(text(body, "incident"), signal);
   const { account, stream, append, to: at = null } = body;
   const key = body.key === undefined ? undefined : text(body, "key");
+  const consumer = body.consumer === undefined ? undefined : text(body, "consumer");
   // The engine takes patterns, in which these would stand for other names too.
   if (key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"))) {
     throw new RelightError("USAGE", `"${key}" has a wildcard, so it cannot be named alone`, {
@@ -38,7 +39,7 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
     });
   }
   return services.restore.plan(
-    { ...restoreRequest({ account, stream, at, append, merge: true }), isUndo: true, key },
+    { ...restoreRequest({ account, stream, at, append, merge: true }), isUndo: true, key, consumer },
     signal,
   );
 }

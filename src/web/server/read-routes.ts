@@ -4,6 +4,7 @@ import { RelightError } from "../../errors.ts";
 import { followedBelowMs, strictestLossMs } from "../../repository/reports/targets.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { formerPositionsInBackup } from "../../restore/choose/former-positions.ts";
 import { requireMoment } from "../../time/moment.ts";
 import type {
   AgentDocument,
@@ -69,13 +70,15 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   const targets = facts.newest.targets?.content;
   // An agent follows only the streams with a strict target.
   const isLeftOut = targets && strictestLossMs(targets) < followedBelowMs && row.target.loseAtMostMs >= followedBelowMs;
+  const restores = await readRestores(repository);
   return streamDocument({
     row: record.followed ? { ...row, bytes: record.state.bytes } : row,
     record,
     points: histories.pointsOf(key),
     unexpected: histories.unexpected,
     drills: await drills.list(),
-    restores: await readRestores(repository),
+    restores,
+    former: await formerPositionsInBackup(repository, entry, restores),
     momentsSince: isLeftOut && !record.followed ? undefined : facts.followed?.since,
     alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
   });

@@ -163,6 +163,7 @@ export function streamDocument(row: StreamRow): StreamDocument {
   return {
     row,
     consumers: [{ name: "billing", filters: ["orders.>"], ackFloor: 48_000, unacknowledged: 11, undelivered: 200 }],
+    lostConsumers: [],
     kind: "stream",
     backups,
     events: [

@@ -19,6 +19,10 @@ const reasons: Readonly<Record<GoBackReason, string>> = {
   "late-acks": "a late acknowledgement could count for an old message",
 };
 
+/** Empty for a reason of a later release. Pure. */
+export const reasonLines = (because: string | undefined): string[] =>
+  Object.entries(reasons).flatMap(([reason, text]) => (reason === because ? `The reason: ${text}.` : []));
+
 const orderOffer = `With ${Flag.keepOrder} they come in order, and finished ones are delivered again.`;
 
 const repeatsOf = ({ goesBack }: MergedConsumer): number => goesBack?.repeats ?? 0;
@@ -33,7 +37,7 @@ const againText = (repeats: number, isExact: boolean): string =>
 
 const goBackLines = (who: string, { because, repeats, isExact }: NonNullable<MergedConsumer["goesBack"]>): string[] => [
   `${who} goes back, so ${againText(repeats, isExact)}.`,
-  `The reason: ${reasons[because]}.`,
+  ...reasonLines(because),
 ];
 
 function shown(consumers: readonly MergedConsumer[], linesOf: (one: MergedConsumer) => readonly string[]): string[] {

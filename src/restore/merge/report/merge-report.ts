@@ -1,5 +1,6 @@
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
 import { Flag } from "../../../hints/flag.ts";
+import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
@@ -8,6 +9,7 @@ import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-pla
 import { roomText } from "../../plan/room-needed.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
 import { consumerLines, orderResultLines } from "./consumer-lines.ts";
+import { moveLines, moveText } from "./move-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
@@ -19,11 +21,14 @@ const verb = (count: number, plural: string): string => (count === 1 ? `${plural
 export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   const { stream, action, changes, warnings } = plan;
   const { returning, found } = merge;
+  if (merge.moved?.isAlone) return movePlanText(plan, merge, merge.moved.moves[0]);
   if (action === "skip") {
     return block(`Stream "${stream}" is left as it is: nothing comes back.`, leftOutLines(merge));
   }
   const { messages } = returning;
-  const isOnlyOpened = found !== "missing" && messages === 0 && !merge.consumers.some(({ from }) => from === "backup");
+  const moves = merge.moved?.moves ?? [];
+  const isOnlyOpened =
+    found !== "missing" && messages + moves.length === 0 && !merge.consumers.some(({ from }) => from === "backup");
   if (isOnlyOpened) return block(`Stream "${stream}" is complete, and is opened for its publishers again.`, []);
   const isAppend = merge.way === "append";
   const which = messages > 0 ? ` (${isAppend ? "old " : ""}${sequencesText(returning)})` : "";
@@ -33,7 +38,13 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
     ...withoutRoom(merge).map(({ limit }) => `The loss ends without those, so raise ${limit} first if you need them.`),
-    ...consumerLines(merge.consumers),
+    ...moves.flatMap((move) => [`${moveText(move)}.`, ...moveLines(move).slice(0, -2)]),
+    ...consumerLines(
+      merge.consumers.filter(
+        (one) =>
+          !isMoved(one, merge) && messages + one.twice + Number(one.from === "backup") + Number(moves.length === 0) > 0,
+      ),
+    ),
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
@@ -45,8 +56,39 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   ]);
 }
 
+const isMoved = ({ name }: { readonly name: string }, { moved }: MergePlan): boolean =>
+  moved?.moves.some((move) => move.name === name) === true;
+
+/** The plan of the undo of one consumer. */
+function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | undefined): string {
+  const { stream, action, changes, warnings } = plan;
+  if (action === "skip" || !move) {
+    return block(
+      `The consumer is left as it is: it has missed no message of "${stream}", and repeats none.`,
+      move?.gone ? moveLines(move).slice(-1) : [],
+    );
+  }
+  const others = merge.consumers.filter((one) => !isMoved(one, merge) && one.twice > 0);
+  const swap = [
+    "The server cannot reset this consumer, so it takes a swap, which keeps every message.",
+    ...swapLines(merge),
+    ...others.map(
+      ({ name, twice }) =>
+        `Consumer "${name}" has work in flight, and may get up to ${countText(twice, "message")} twice.`,
+    ),
+    ...roomLines(plan, merge),
+  ];
+  return block(`${moveText(move)}:`, [
+    ...moveLines(move),
+    ...(merge.way === "reset" ? ["The server resets it. Messages and other consumers are not touched."] : swap),
+    ...changes.map((change) => `change: ${change}`),
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ]);
+}
+
 /** The lines of a plan that a summary must not lose. */
 export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly string[] => [
+  ...(merge.moved?.moves ?? []).map((move) => moveText(move)),
   ...leftOutLines(merge),
   ...(plan.action === "skip"
     ? []
@@ -102,7 +144,10 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     messages > 0
       ? `: ${back}${info.state.messages >= messages ? `, of ${groupDigits(info.state.messages)} in all` : ""}`
       : ` has ${countText(info.state.messages, "message")}`;
-  return block(`Done in ${formatSeconds(seconds)}. Stream "${plan.stream}"${result}.`, [
+  const moves = (merge.moved?.moves ?? []).map((move) => `${moveText(move, true)}.`);
+  const head = (merge.moved?.isAlone && moves.shift()) || `Stream "${plan.stream}"${result}.`;
+  return block(`Done in ${formatSeconds(seconds)}. ${head}`, [
+    ...moves,
     ...takenLines(merge),
     ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : staying),
     // Workers go on after the plan, so the swap may have had to choose another way.

@@ -83,7 +83,8 @@ async function createConsumer(api: JetStreamApi, stream: string, name: string, c
   }
 }
 
-const canBeReset = (config: ConsumerFacts["config"], version: ServerVersion): boolean =>
+/** Whether the server can set a consumer to a sequence, as long as that is not before its start. Pure. */
+export const canBeReset = (config: ConsumerFacts["config"], version: ServerVersion): boolean =>
   versionRules(version).resetsConsumers && /^(all|by_start_.*)$/.test(String(config.deliver_policy ?? "all"));
 
 /** A durable consumer in memory forgets its position in a restore, unless its server can be told where it was. Pure. */

@@ -16,6 +16,7 @@ import {
   selectBackups,
 } from "../../../restore/choose/choose-backups.ts";
 import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
+import { consumerAccidentText } from "../../../restore/choose/consumer-accident.ts";
 import { lossReportOf } from "../../../restore/job/restore-result.ts";
 import { defaultNotesDirectory } from "../../../restore/journal/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
@@ -42,6 +43,8 @@ interface Request extends RestoreRequest {
   readonly isUndo?: boolean | undefined;
   /** An undo of one key or object. */
   readonly key?: string | undefined;
+  /** An undo of one consumer. */
+  readonly consumer?: string | undefined;
   /** The streams are those that this incident has in their account. */
   readonly incident?: string | undefined;
 }
@@ -109,7 +112,8 @@ export class RestoreService implements AsyncDisposable {
     if (confirm !== document.confirm)
       throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
     this.#open = undefined;
-    const what = request.isUndo ? (request.at ? "Undo" : "Undo of the loss") : request.merge ? "Merge" : "Restore";
+    const undo = request.consumer ? `Undo of consumer "${request.consumer}"` : request.at ? "Undo" : "Undo of the loss";
+    const what = request.isUndo ? undo : request.merge ? "Merge" : "Restore";
     const order: JobOrder = {
       user,
       steps: open.steps,
@@ -168,9 +172,11 @@ export class RestoreService implements AsyncDisposable {
         warnings,
         refusals: [],
         steps: [
-          request.isUndo
-            ? `Bring back what ${keys[0]} has lost`
-            : `Restore ${shortNameList(keys)} from ${at === null ? "the newest backup" : timeText(at)}`,
+          request.consumer
+            ? `Put consumer "${request.consumer}" back`
+            : request.isUndo
+              ? `Bring back what ${keys[0]} has lost`
+              : `Restore ${shortNameList(keys)} from ${at === null ? "the newest backup" : timeText(at)}`,
         ],
       };
     }
@@ -258,10 +264,11 @@ export class RestoreService implements AsyncDisposable {
   }
 
   #commandOf(request: Request, repositoryOptions: readonly string[]): string {
-    const { account, stream, at, as, isUndo, key, append, incident } = request;
+    const { account, stream, at, as, isUndo, key, consumer, append, incident } = request;
     const way = append === undefined ? [] : [append ? Flag.append : Flag.noAppend];
     const typed = [...way, ...repositoryOptions, ...this.#servers.connectionOptions({ account })];
-    if (isUndo) return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} ${{ typed }}`;
+    if (isUndo)
+      return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} --consumer ${consumer} ${{ typed }}`;
     if (incident)
       return shellCommand`relight restore latest ${account}/* --lost ${incident} --if-exists merge ${{ typed }}`;
     const ifExists = ifExistsOf(request);
@@ -278,14 +285,17 @@ const backupRequestOf = (request: Request): BackupRequest => ({
   at: request.at === null ? undefined : new Date(request.at),
   streams: keysOf(request),
   keys: request.key === undefined ? undefined : [request.key],
+  consumer: request.consumer,
 });
 
-const foundTexts = ({ accidents }: ChosenBackups): readonly string[] =>
-  accidents.map((one, at) =>
-    at === 0
-      ? `${accidentText(one)}.`
-      : `${isLaterLimit(one, accidents) ? "Later" : "Earlier"}, ${accidentText(one)}. Undo again for that.`,
-  );
+const foundTexts = ({ accidents, consumerAccident }: ChosenBackups): readonly string[] =>
+  consumerAccident
+    ? [`${consumerAccidentText(consumerAccident)}.`]
+    : accidents.map((one, at) =>
+        at === 0
+          ? `${accidentText(one)}.`
+          : `${isLaterLimit(one, accidents) ? "Later" : "Earlier"}, ${accidentText(one)}. Undo again for that.`,
+      );
 
 /** What a dry run has found. Throws its error if the only stream has no plan. */
 function plannedOf(
@@ -315,6 +325,14 @@ const ifExistsOf = ({ merge, replace }: Request): "merge" | "replace" | undefine
 function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocument["refusals"] {
   const limits = limitsWithoutRoom(chosen, plan);
   if (plan.action !== "skip") return plan.refusals.map(({ text, hint }) => ({ text, hint }));
+  if (chosen.choices.consumer) {
+    return [
+      {
+        text: "The consumer has missed no message, and repeats none",
+        hint: "To deliver messages again, pick an earlier moment.",
+      },
+    ];
+  }
   if (limits.length > 0) {
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
     return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];

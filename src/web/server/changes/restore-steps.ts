@@ -71,11 +71,12 @@ export function jobSteps(plan: RestorePlan, account: string): readonly string[] 
   const reading = `Read the backup of ${plan.stream}, and check it`;
   if (plan.keys) return [reading, "Save the bucket as a held snapshot, and write the old values", "Record the result"];
   if (!plan.merge) return [reading, ...planSteps(plan, account)];
+  if (plan.merge.way === "reset") return ["Reset the consumer", "Record the result"];
   if (plan.merge.way === "append") return [reading, "Publish the lost messages", "Record the result"];
   return [
     reading,
     ...(plan.merge.found === "missing" ? [] : ["Hold off publishers, and save the stream as a held snapshot"]),
-    "Bring the messages back",
+    plan.merge.moved?.isAlone ? "Build the stream again" : "Bring the messages back",
     "Check the stream, and open it for publishers",
   ];
 }

@@ -26,6 +26,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   damaged: { state: "wrong", note: "its backup is damaged" },
   unreadable: { state: "wrong", note: "the store refuses its backup" },
   archived: { state: "wrong", note: "has archived backups" },
+  consumer: { state: "wrong", note: "a consumer skips messages" },
   "no-backup": { state: "wrong", note: "not backed up in time" },
   "no-shard": { state: "wrong", note: "its shard is not backing up" },
   "no-access": { state: "wrong", note: "its account cannot be read" },

@@ -8,7 +8,8 @@ import type { RestoreRecord } from "../../../repository/restores/restore-records
 import { restoreText } from "../../../repository/restores/restore-text.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import type { Unexpected } from "../../../repository/snapshots/snapshot.ts";
-import type { StreamRecord } from "../../../repository/snapshots/stream-record.ts";
+import type { FormerConsumer, StreamRecord } from "../../../repository/snapshots/stream-record.ts";
+import { consumerAccidents, consumerAccidentText } from "../../../restore/choose/consumer-accident.ts";
 import { inParallel } from "../../../system/in-parallel.ts";
 import { countText } from "../../../text/text.ts";
 import { spanText } from "../../../time/duration.ts";
@@ -19,6 +20,7 @@ export interface StreamSource {
   readonly row: StreamRow;
   /** Its last backup. */
   readonly record: Pick<StreamRecord, "config" | "consumers">;
+  readonly former?: readonly FormerConsumer[] | undefined;
   readonly points: readonly BackupPoint[];
   readonly unexpected: readonly PastSurprise[];
   readonly restores: readonly RestoreRecord[];
@@ -34,6 +36,7 @@ const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
   failed: "failed",
   "messages-lost": "purge",
   "consumers-missing": "failed",
+  "consumer-ahead": "alarm",
   differed: "differed",
   incomplete: "failed",
   restarted: "went-back",
@@ -82,6 +85,10 @@ export function streamDocument(source: StreamSource): StreamDocument {
       unacknowledged: num_ack_pending,
       undelivered: num_pending,
       filters: [config.filter_subjects ?? config.filter_subject ?? []].flat().map(String),
+    })),
+    lostConsumers: consumerAccidents(row, source.former ?? []).map((one) => ({
+      name: one.consumer,
+      text: consumerAccidentText(one),
     })),
     events: events.sort((a, b) => (a.at < b.at ? -1 : 1)),
   };

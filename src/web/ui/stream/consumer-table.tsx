@@ -1,15 +1,37 @@
 import { useState } from "preact/hooks";
 import { groupDigits } from "../../../text/text.ts";
-import type { ConsumerRow } from "../../server/api.ts";
+import type { ConsumerRow, StreamDocument } from "../../server/api.ts";
+import { choose } from "../place.ts";
+import { inOwnZone } from "../texts.ts";
 
 const shownAtFirst = 10;
 
-export function ConsumerTable({ consumers }: { readonly consumers: readonly ConsumerRow[] }) {
+interface Props {
+  readonly consumers: readonly ConsumerRow[];
+  readonly lost: StreamDocument["lostConsumers"];
+  /** A moment is chosen on the timeline, so each consumer can go back to it. */
+  readonly hasMoment: boolean;
+}
+
+function plan(consumer: string, keepsMoment: boolean): void {
+  choose({ consumer, undo: null, job: null, ...(!keepsMoment && { at: null }) });
+  scrollTo(0, 0);
+}
+
+export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
   const [isWhole, showAll] = useState(false);
   const shown = isWhole ? consumers : consumers.slice(0, shownAtFirst);
   return (
     <section aria-labelledby="consumers">
       <h2 id="consumers">Consumers</h2>
+      {lost.slice(0, isWhole ? undefined : shownAtFirst).map(({ name, text }) => (
+        <p key={name} class="note late">
+          {inOwnZone(text)}.{" "}
+          <button type="button" aria-label={`Put ${name} back`} onClick={() => plan(name, false)}>
+            Put it back
+          </button>
+        </p>
+      ))}
       <p class="soft">
         {consumers.length === 0 ? "The last backup has no consumers." : "As the last backup has them."}
       </p>
@@ -33,7 +55,16 @@ export function ConsumerTable({ consumers }: { readonly consumers: readonly Cons
             {shown.map(({ name, filters, ackFloor, unacknowledged, undelivered }) => (
               <tr key={name}>
                 <th scope="row">
-                  {name} <small>{filters.join(" ")}</small>
+                  {name} <small>{filters.join(" ")}</small>{" "}
+                  {hasMoment && (
+                    <button
+                      type="button"
+                      aria-label={`Put ${name} back to the chosen moment`}
+                      onClick={() => plan(name, true)}
+                    >
+                      Back to that moment
+                    </button>
+                  )}
                 </th>
                 <td class="number">{groupDigits(ackFloor)}</td>
                 <td class="number optional">{groupDigits(unacknowledged)}</td>
@@ -43,9 +74,9 @@ export function ConsumerTable({ consumers }: { readonly consumers: readonly Cons
           </tbody>
         </table>
       )}
-      {shown.length < consumers.length && (
+      {!isWhole && Math.max(consumers.length, lost.length) > shownAtFirst && (
         <button type="button" onClick={() => showAll(true)}>
-          Show all {consumers.length} consumers
+          Show all {new Set([...consumers, ...lost].map(({ name }) => name)).size} consumers
         </button>
       )}
     </section>

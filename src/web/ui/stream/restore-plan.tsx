@@ -32,7 +32,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
     const { id } = await ask<JobDocument>("restore", { method: "POST", body: order });
     onBegun?.();
-    choose({ job: id, undo: null });
+    choose({ job: id, undo: null, consumer: null });
     scrollTo(0, 0);
   };
   return (

@@ -28,7 +28,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
   const { document, trouble } = useDocument<StreamDocument>(path);
   if (!document) return <Pending trouble={trouble} title="This stream cannot be shown." />;
-  const { row, kind, backups, events, consumers, momentsSince } = document;
+  const { row, kind, backups, events, consumers, lostConsumers, momentsSince } = document;
   const { query } = place.value;
   // Without a chosen moment, the page follows the newest backup.
   const chosen = query.get("at");
@@ -37,6 +37,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const restored = events.filter((event) => event.kind === "restored" && event.at <= row.safeUntil).length;
   const job = query.get("job");
   const isUndoing = query.has("undo");
+  const consumer = query.get("consumer") ?? undefined;
   const pick = (time: string | null): void => choose({ at: time });
   return (
     <>
@@ -52,6 +53,16 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       </div>
       {/* What somebody has just asked for comes first, so that a phone shows it. */}
       {isUndoing && <UndoPanel key={path} account={account} stream={stream} mayRestore={mayRestore} />}
+      {consumer !== undefined && !isUndoing && (
+        <UndoPanel
+          key={`${path} ${consumer} ${chosen}`}
+          account={account}
+          stream={stream}
+          consumer={consumer}
+          to={chosen ?? undefined}
+          mayRestore={mayRestore}
+        />
+      )}
       {job && <JobProgress id={job} />}
       <TroubleNote trouble={trouble} />
       <Problems
@@ -66,7 +77,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
         <MomentChoice backups={backups} at={at} isNewest={chosen === null} onPick={pick} />
         <EventList events={events} onPick={pick} />
       </section>
-      <ConsumerTable consumers={consumers} />
+      <ConsumerTable consumers={consumers} lost={lostConsumers} hasMoment={chosen !== null} />
       <div class="sides">
         <MessageList
           key={`${path} ${chosen} ${restored}`}

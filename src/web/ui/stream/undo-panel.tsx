@@ -7,16 +7,16 @@ import { inOwnZone } from "../texts.ts";
 import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
-interface Props extends Pick<UndoRequest, "account" | "stream"> {
+interface Props extends Pick<UndoRequest, "account" | "stream" | "consumer" | "to"> {
   readonly mayRestore: boolean;
 }
 
-/** The plan to undo a stream's last loss. It is made once, so that it stays as it is while somebody reads it. */
-export function UndoPanel({ account, stream, mayRestore }: Props) {
+/** The plan to undo a stream's last loss, or to put a consumer back. It is made once, so that it stays as it is while somebody reads it. */
+export function UndoPanel({ account, stream, consumer, to, mayRestore }: Props) {
   const [plan, setPlan] = useState<RestorePlanDocument>();
   const { run, trouble } = useAction();
   const makePlan = (append?: boolean): void => {
-    const body: UndoRequest = { account, stream, append };
+    const body: UndoRequest = { account, stream, consumer, to, append };
     setPlan(undefined);
     void run(async () => setPlan(await ask<RestorePlanDocument>("undo/plan", { method: "POST", body })));
   };
@@ -24,8 +24,8 @@ export function UndoPanel({ account, stream, mayRestore }: Props) {
   return (
     <section class="undo" aria-labelledby="undo">
       <header>
-        <h2 id="undo">Undo the last loss</h2>
-        <button type="button" onClick={() => choose({ undo: null })}>
+        <h2 id="undo">{consumer === undefined ? "Undo the last loss" : `Put consumer ${consumer} back`}</h2>
+        <button type="button" onClick={() => choose({ undo: null, consumer: null })}>
           Cancel
         </button>
       </header>

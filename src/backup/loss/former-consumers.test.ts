@@ -1,0 +1,107 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { sketchConsumer as consumer, sketchTime as time } from "../../../test/support/sketch-consumer.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo, StreamState } from "../../jetstream/api-types.ts";
+import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
+import { type ConsumersBefore, type ConsumersNow, formerConsumers, isAhead } from "./former-consumers.ts";
+
+interface Backup extends Partial<Omit<ConsumersNow, "at">>, Partial<Pick<ConsumersBefore, "restores">> {
+  /** In minutes. */
+  readonly at?: number;
+}
+
+/** What the last of these backups remembers. They are ten minutes apart, unless they say otherwise. */
+function remembered(first: readonly ConsumerInfo[], ...later: readonly Backup[]): readonly FormerConsumer[] {
+  const state = { last_seq: 200, last_ts: time(9) } as StreamState;
+  let [record, takenAt]: [ConsumersBefore["record"], string] = [{ consumers: first, state }, time(10)];
+  for (const [index, { at = 20 + index * 10, restores = [], consumers = [], ...rest }] of later.entries()) {
+    const sequences = SequenceRanges.from([[1, 300]]);
+    const now = { config: { name: "ORDERS" }, ahead: [], isContinued: true, sequences, ...rest, consumers };
+    const former = formerConsumers({ record, takenAt, restores }, { ...now, at: time(at) });
+    [record, takenAt] = [{ consumers, former, state }, time(at)];
+  }
+  return record.former ?? [];
+}
+
+const told = (...given: Parameters<typeof remembered>): string[] =>
+  remembered(...given).map(({ cause, position }) => `${cause} ${position}`);
+
+const old = consumer({ position: 150, waiting: 50 });
+const fromNew = { created: 15, config: { deliver_policy: "new" } };
+const merge = { at: time(16), action: "merge", returned: 0 } as const;
+
+describe("the positions that consumers have lost", () => {
+  it("CU-01: remembers a deleted consumer, and its successor until that has caught up", () => {
+    const successor = (position: number): Backup => ({ consumers: [consumer({ created: 25, position })] });
+    assert.deepEqual(told([old], {}), ["deleted 150"]);
+    assert.deepEqual(told([old], {}, successor(0), successor(149)), ["created-anew 150"]);
+    assert.deepEqual(told([old], {}, successor(0), successor(150)), []);
+  });
+
+  it("CU-01: remembers where a successor began that has skipped messages, however far it gets", () => {
+    const at = (position: number): Backup => ({
+      consumers: [consumer({ ...fromNew, position, deliveries: position - 200 })],
+    });
+    assert.deepEqual(remembered([old], at(200), at(290))[0]?.next?.start, { sequence: 201 });
+    assert.deepEqual(remembered([old], at(210), at(290))[0]?.next?.start, { time: time(15) });
+  });
+
+  it("CU-01: sees a successor with the same settings that has had more deliveries than the old consumer", () => {
+    const young = consumer({ config: fromNew.config, position: 150, deliveries: 5, waiting: 50 });
+    assert.deepEqual(told([young], { consumers: [consumer({ ...fromNew, position: 230, deliveries: 30 })] }), [
+      "created-anew 150",
+    ]);
+  });
+
+  it("CU-02: takes no ordinary day for a lost position", () => {
+    const quiet = consumer({ config: fromNew.config, position: 150, deliveries: 5, waiting: 50 });
+    const restarted = consumer({ ...fromNew, position: 230, deliveries: 85 });
+    assert.deepEqual(told([quiet], { consumers: [restarted] }), [], "an update and a restart change the creation time");
+    const ephemeral = consumer({ position: 150, config: { durable_name: undefined } });
+    assert.deepEqual(told([ephemeral, consumer({ name: "copy", position: 9, config: { sourcing: true } })], {}), []);
+    const queue = { name: "JOBS", retention: "workqueue" } as const;
+    assert.deepEqual(told([old], { config: queue, consumers: [consumer({ created: 15, position: 0 })] }), []);
+    const setBack = { consumers: [consumer({ created: 15, position: 20, deliveries: 150 })] };
+    assert.deepEqual(told([old], { ...setBack, restores: [{ ...merge, returned: 130 }] }), []);
+  });
+
+  it("remembers a consumer that went back by itself", () => {
+    assert.deepEqual(told([old], { consumers: [consumer({ position: 0 })] }), ["went-back 150"]);
+  });
+
+  it("ends with the undo of that consumer, and keeps the others", () => {
+    const both = [old, consumer({ name: "bill", position: 70 })];
+    const restores = [{ ...merge, at: time(26), movedConsumers: ["ship"] }];
+    const back = [consumer({ created: 25, position: 150, deliveries: 0 })];
+    assert.deepEqual(told(both, {}, { consumers: back, restores }), ["deleted 70"]);
+    assert.deepEqual(told(both, { consumers: back, restores }), ["deleted 70"]);
+  });
+
+  it("forgets positions after 30 days, with their sequences, and when a later day has brought another change", () => {
+    const day = 24 * 60;
+    assert.deepEqual(told([old], {}, { at: 29 * day }), ["deleted 150"]);
+    assert.deepEqual(told([old], {}, { at: 31 * day }), []);
+    assert.deepEqual(told([old], {}, { isContinued: false }), []);
+    assert.deepEqual(told([old], {}, { restores: [{ ...merge, action: "replace" }] }), []);
+    const successor = { consumers: [consumer({ ...fromNew, position: 210, deliveries: 10 })] };
+    assert.deepEqual(told([old], successor, { at: 60 }), ["created-anew 150", "deleted 210"]);
+    assert.deepEqual(told([old], successor, { at: 2 * day }), ["deleted 210"]);
+  });
+
+  it("CU-05: remembers a consumer that was ahead once, also after publishers have passed it", () => {
+    const ahead = { consumers: [consumer({ position: 260 })], ahead: ["ship"] };
+    const passed = { consumers: [consumer({ position: 280 })], at: 60 * 24 * 60 };
+    const [one, ...more] = remembered([old], ahead, ahead, passed);
+    assert.deepEqual([one?.position, one?.next?.start, one?.deliveries, more], [150, { sequence: 261 }, 110, []]);
+    assert.deepEqual(told([old], { ...ahead, isContinued: false }), ["ahead 150"]);
+    assert.deepEqual(told(ahead.consumers, ahead), ["ahead 0"], "a backup in which it is ahead has no position");
+    assert.deepEqual(told([old], ahead, { consumers: [consumer({ created: 25, position: 3 })] }), ["created-anew 260"]);
+  });
+
+  it("CU-05: does not call a consumer ahead that waits for its start", () => {
+    const config = { deliver_policy: "by_start_sequence", opt_start_seq: 501 };
+    assert.equal(isAhead(consumer({ config, position: 500, deliveries: 0 }), 200), false);
+    assert.deepEqual([isAhead(old, 150), isAhead(old, 149)], [false, true]);
+  });
+});

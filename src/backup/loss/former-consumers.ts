@@ -1,0 +1,195 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { filtersOf } from "../../jetstream/consumer-filters.ts";
+import { withoutHold } from "../../jetstream/held-consumer.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import type { ConsumerStart, FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { dayMs } from "../../time/duration.ts";
+
+/** A consumer that nobody has put back for this long was meant to change. */
+const rememberedMs = 30 * dayMs;
+/** Changes of one consumer within this time are one accident, such as a bad deploy and its rollback. */
+const togetherMs = dayMs;
+/** Some applications make a durable consumer for each of their instances. */
+const mostRemembered = 100;
+
+/** The last backup of a stream. */
+export interface ConsumersBefore {
+  readonly record: Pick<StreamRecord, "consumers" | "former" | "state">;
+  /** When a run last saw the stream like that; RFC 3339. */
+  readonly takenAt: string;
+  /** The restores of the stream since then, oldest first. */
+  readonly restores: readonly Pick<RestoreRecord, "at" | "action" | "returned" | "renumbered" | "movedConsumers">[];
+}
+
+/** The stream as it is now. */
+export interface ConsumersNow {
+  readonly config: StreamConfig;
+  readonly consumers: readonly ConsumerInfo[];
+  /** The names of those that are ahead of the stream. */
+  readonly ahead: readonly string[];
+  /** Undefined if they were not listed. */
+  readonly sequences?: SequenceRanges | undefined;
+  /** The sequences of the last backup still mean the same messages. */
+  readonly isContinued: boolean;
+  /** RFC 3339. */
+  readonly at: string;
+}
+
+type Positions = Pick<ConsumerInfo, "delivered" | "ack_floor" | "num_ack_pending">;
+
+/** The consumer has acknowledged all its messages up to this sequence. Pure. */
+export const positionOf = ({ delivered, ack_floor, num_ack_pending }: Positions): number =>
+  (num_ack_pending > 0 ? ack_floor : delivered).stream_seq;
+
+/** The server's own consumers for mirrors and sources are placed by their copies. Pure. */
+export const isOfApplication = ({ config }: Pick<ConsumerInfo, "config">): boolean =>
+  Boolean(config.durable_name) && !config.sourcing;
+
+/**
+ * Whether a consumer skips the next messages of its stream. Read `lastSequence` after the consumer, or a busy stream
+ * seems to be behind. Pure.
+ */
+export function isAhead(consumer: ConsumerInfo, lastSequence: number): boolean {
+  const { config, delivered } = consumer;
+  const waitsForItsStart = delivered.stream_seq === Number(config.opt_start_seq ?? 0) - 1;
+  return isOfApplication(consumer) && delivered.stream_seq > lastSequence && !waitsForItsStart;
+}
+
+/** The positions that consumers have lost, and that an undo can still give back. Oldest first. Pure. */
+export function formerConsumers(before: ConsumersBefore | undefined, now: ConsumersNow): readonly FormerConsumer[] {
+  const live = new Map(now.consumers.filter(isOfApplication).map((one) => [one.name, one]));
+  const remembered = before ? stillValid(before, now).map((one) => withSuccessor(one, live.get(one.name))) : [];
+  const lost = (before?.record.consumers ?? []).filter(isOfApplication).flatMap((old) => {
+    const successor = live.get(old.name);
+    const cause = before && causeOf(old, successor, before, now);
+    return cause ? withSuccessor({ ...sighting(old, before), cause, foundAt: now.at }, successor) : [];
+  });
+  const isKnown = ({ name, delivered }: ConsumerInfo): boolean =>
+    remembered.some((one) => one.name === name && one.next?.start.sequence === delivered.stream_seq + 1);
+  const ahead = [...live.values()].filter((one) => now.ahead.includes(one.name) && !isKnown(one));
+  const all = [...remembered, ...lost, ...ahead.map((one) => beforeSkipping(one, before, now.at))];
+  const newest = new Map(all.map(({ name, foundAt }) => [name, Date.parse(foundAt)]));
+  return all
+    .filter((one) => one.cause === "ahead" || Date.parse(one.foundAt) > (newest.get(one.name) ?? 0) - togetherMs)
+    .filter((one) => stillMatters(one, live.get(one.name), now.config))
+    .slice(-mostRemembered);
+}
+
+/** A consumer in a backup, as far as an undo needs it. Pure. */
+export const sighting = (
+  consumer: ConsumerInfo,
+  { record, takenAt }: Pick<ConsumersBefore, "record" | "takenAt">,
+): Omit<FormerConsumer, "cause" | "foundAt"> => ({
+  name: consumer.name,
+  config: withoutHold(consumer.config),
+  created: consumer.created,
+  position: positionOf(consumer),
+  backup: takenAt,
+  lastTime: record.state.last_ts,
+});
+
+/** A consumer that is or was ahead, with the position that it had in the last backup, or else the stream's start. Pure. */
+export function beforeSkipping(
+  consumer: ConsumerInfo,
+  before: Pick<ConsumersBefore, "record" | "takenAt"> | undefined,
+  foundAt: string,
+): FormerConsumer {
+  const { name, config, created, delivered } = consumer;
+  const old = before?.record.consumers.find((one) => one.name === name);
+  const isUsable = before && old && !wasAhead(old, before, consumer);
+  const known = isUsable ? sighting(old, before) : { name, config: withoutHold(config), created, position: 0 };
+  const since = isUsable && old.ack_floor.consumer_seq <= delivered.consumer_seq ? old.ack_floor.consumer_seq : 0;
+  const next = { created, start: { sequence: delivered.stream_seq + 1 } };
+  return { ...known, cause: "ahead", foundAt, next, deliveries: delivered.consumer_seq - since };
+}
+
+/** Earlier releases have stored a consumer that was ahead without a remark. It has not moved since. */
+const wasAhead = (old: ConsumerInfo, { record }: Pick<ConsumersBefore, "record">, now: ConsumerInfo): boolean =>
+  isAhead(old, record.state.last_seq) && old.delivered.consumer_seq === now.delivered.consumer_seq;
+
+const keepsSequences = ({ restores }: ConsumersBefore, { isContinued }: Pick<ConsumersNow, "isContinued">): boolean =>
+  isContinued && restores.every(({ action, renumbered }) => action !== "create" && action !== "replace" && !renumbered);
+
+/** What a backup has found, without what restores and time have ended since. Pure. */
+export function stillValid(
+  before: ConsumersBefore,
+  now: Pick<ConsumersNow, "isContinued" | "at">,
+): readonly FormerConsumer[] {
+  const { record, restores } = before;
+  const moved = new Set(restores.flatMap(({ movedConsumers = [] }) => movedConsumers));
+  return (record.former ?? []).filter(({ name, cause, foundAt }) => {
+    if (moved.has(name)) return false;
+    // Skipped messages are a loss, which only an undo or a release ends.
+    if (cause === "ahead") return restores.length === 0 || keepsSequences(before, now);
+    return keepsSequences(before, now) && Date.parse(now.at) - Date.parse(foundAt) < rememberedMs;
+  });
+}
+
+function causeOf(
+  old: ConsumerInfo,
+  successor: ConsumerInfo | undefined,
+  before: ConsumersBefore,
+  now: ConsumersNow,
+): FormerConsumer["cause"] | undefined {
+  if (!keepsSequences(before, now) || now.ahead.includes(old.name)) return undefined;
+  if (!successor) return "deleted";
+  // A restore that has placed the consumer explains its position.
+  const placed = before.restores.findLast(
+    ({ action, returned, movedConsumers = [] }) =>
+      movedConsumers.includes(old.name) || (action === "merge" && returned > 0),
+  );
+  if (placed && Date.parse(successor.created) <= Date.parse(placed.at)) return undefined;
+  if (isCreatedAgain(old, successor, now.sequences)) return "created-anew";
+  return successor.delivered.stream_seq < positionOf(old) && !placed ? "went-back" : undefined;
+}
+
+/** Up to 2.12, an update and a restart change the time of creation too. So the counts have to show it as well. Pure. */
+export function isCreatedAgain(old: ConsumerInfo, now: ConsumerInfo, sequences?: SequenceRanges): boolean {
+  if (Date.parse(now.created) <= Date.parse(old.created)) return false;
+  const deliveries = now.delivered.consumer_seq - old.ack_floor.consumer_seq;
+  const passed = sequences?.above(old.delivered.stream_seq).upTo(now.delivered.stream_seq).count ?? 0;
+  const isFiltered = filtersOf(now.config).length + filtersOf(old.config).length > 0;
+  const hasSkipped = isFiltered || !sequences ? deliveries + now.num_pending < old.num_pending : deliveries < passed;
+  return deliveries < 0 || hasSkipped || startText(now) !== startText(old);
+}
+
+/** No update can change these. */
+const startText = ({ config }: ConsumerInfo): string =>
+  `${config.deliver_policy ?? "all"} ${config.opt_start_seq ?? ""} ${config.opt_start_time ?? ""}`;
+
+function withSuccessor(former: FormerConsumer, successor: ConsumerInfo | undefined): FormerConsumer {
+  if (former.next || !successor) return former;
+  const { cause, foundAt, position } = former;
+  if (cause === "went-back") return { ...former, next: { created: foundAt, start: { sequence: 1 } } };
+  const start = successor.delivered.stream_seq <= position ? { sequence: 1 } : startOf(successor);
+  return { ...former, cause: "created-anew", next: { created: successor.created, start } };
+}
+
+function startOf({ config, created, delivered }: ConsumerInfo): ConsumerStart {
+  switch (config.deliver_policy ?? "all") {
+    case "all":
+      return { sequence: 1 };
+    case "by_start_sequence":
+      return { sequence: Number(config.opt_start_seq) };
+    case "by_start_time":
+      return { time: String(config.opt_start_time) };
+    case "last_per_subject":
+      return { time: created };
+    default:
+      return delivered.consumer_seq === 0 ? { sequence: delivered.stream_seq + 1 } : { time: created };
+  }
+}
+
+/** A successor that has skipped nothing needs no undo once it has caught up. A work queue has only unfinished jobs. */
+function stillMatters(
+  { cause, position, next }: FormerConsumer,
+  live: ConsumerInfo | undefined,
+  { retention }: StreamConfig,
+): boolean {
+  // A person who deletes a consumer that was ahead has chosen another position.
+  if (cause === "ahead") return live !== undefined && live.delivered.stream_seq + 1 >= (next?.start.sequence ?? 0);
+  if (!live || !next) return true;
+  const hasSkipped = (next.start.sequence ?? Number.POSITIVE_INFINITY) > position + 1;
+  return retention !== "workqueue" && (hasSkipped || live.delivered.stream_seq < position);
+}

@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { mkdtemp } from "node:fs/promises";
+import { after, before, describe, it } from "node:test";
+import { runUntil } from "../../test/support/accidents/run-until.ts";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import { ConsumerScene, type ConsumerStage, consumerStories } from "../../test/support/consumer-stories.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { Following, stateOf } from "../../test/support/following.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { purgeStream } from "../../test/support/stream-setup.ts";
+
+describe("relight undo --consumer", () => {
+  let story: RepositoryStory;
+  let stage: ConsumerStage;
+
+  before(async () => {
+    // With a name, it counts as the same server through the proxy that kills.
+    story = await RepositoryStory.start("2.15", { encrypted: false, name: "alone" });
+    const { server, repository, store } = story;
+    const flags = ["--repository", store.address, "--server", server.server.url];
+    stage = { session: server.session, repository, flags, directory: server.directory, resets: true };
+  });
+  after(() => story[Symbol.asyncDispose]());
+
+  for (const [name, play] of Object.entries(consumerStories)) it(`CU-04: ${name}`, () => play(stage));
+
+  it("takes the position that a follower has seen last", async () => {
+    const scene = await ConsumerScene.open("FOLLOWED", stage);
+    const followedPosition = async (): Promise<number | undefined> => {
+      const { entry } = await stateOf(story.repository, "FOLLOWED");
+      const { consumers } = await story.repository.readRecord(entry.record);
+      return consumers.find(({ name }) => name === "ship")?.ack_floor.stream_seq;
+    };
+    {
+      await using _following = await Following.start(story.repository, story.server.session);
+      await scene.consume("ship", 6);
+      await scene.send(1);
+      await eventually(async () => assert.equal(await followedPosition(), 26), 100);
+      await scene.delete("ship");
+      await scene.apply("ship");
+      await scene.send(1);
+      await eventually(async () => assert.equal(await followedPosition(), 0), 100);
+    }
+    await scene.backUp();
+    await scene.undoShip();
+    assert.deepEqual(await scene.consumeAll("ship", 6), scene.sent.slice(26));
+  });
+
+  it("CU-07: is finished by the stream's undo after a kill, and neither brings back a message nor ends a loss", async () => {
+    const scene = await ConsumerScene.open("KILLED", stage);
+    await purgeStream(scene.nc, "KILLED", { seq: 19 });
+    await scene.delete("ship");
+    await scene.apply("ship", { deliver_policy: "new" });
+    const words = ["undo", "KILLED", "--consumer", "ship", "--yes", ...stage.flags];
+    const command = { home: await mkdtemp(story.server.path("home-")), words, port: story.server.server.port };
+    const { signal, stderr } = await runUntil({ after: "delete", requests: 0, isSent: true }, command);
+    assert.equal(signal, "SIGKILL", stderr);
+    const other = await scene.relight(1, "undo", "KILLED", "--consumer", "bill", "--yes");
+    assert.match(other.stderr, /in the middle of another undo/);
+    await scene.relight(0, "undo", "KILLED", "--yes");
+    assert.deepEqual(await scene.texts(), scene.sent.slice(18));
+    assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20));
+    assert.match((await scene.relight(0, "backup", "KILLED")).stdout, /LOSS .*KILLED lost data/);
+    await scene.relight(0, "undo", "KILLED", "--yes");
+    assert.deepEqual(await scene.texts(), scene.sent);
+  });
+
+  it("CU-07: does not hide a purge by the record of a reset, and says what the stream no longer has", async () => {
+    const scene = await ConsumerScene.open("PURGED", stage);
+    await purgeStream(scene.nc, "PURGED", { seq: 26 });
+    await scene.delete("ship");
+    const json = checkedJson(story.server.directory, () => "undo");
+    await json(0, "undo", ...stage.flags);
+    await json(0, "undo", "PURGED", "--consumer", "ship", "--dry-run", ...stage.flags);
+    assert.match(
+      await scene.undoShip(),
+      /no longer has 5 messages[\s\S]*relight undo PURGED --at [\s\S]*Only in a backup:\n +PURGED: 25 messages/,
+    );
+    assert.match((await scene.relight(0, "backup", "PURGED")).stdout, /LOSS .*PURGED lost data/);
+    assert.match((await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr, /consumers are .*ship/);
+  });
+});

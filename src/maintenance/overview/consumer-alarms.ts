@@ -1,0 +1,37 @@
+import { shellCommand } from "../../hints/shell-command.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { Alarm } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import type { RepositoryOverview } from "./overview.ts";
+
+/**
+ * An alarm for each stream whose last backup found a consumer that skips messages. `losses`: the alarms of losses, whose
+ * undo puts the consumer back too. Pure.
+ */
+export function consumerAlarms(
+  { unexpected, restores, streams: entries }: RepositoryFacts,
+  { streams }: RepositoryOverview,
+  losses: readonly Alarm[],
+): readonly Alarm[] {
+  const covered = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+  const lost = new Set(losses.map(({ account, stream }) => `${account}/${stream}`));
+  const found = new Map(unexpected.filter(({ code }) => code === "consumer-ahead").map((one) => [keyOf(one), one]));
+  return [...found].flatMap(([key, { account, stream, text, at }]): Alarm | [] => {
+    const isSeenSince = entries.some((one) => keyOf(one) === key && !one.isSafety && one.takenAt > at);
+    const isPutBack = restores.some(
+      (one) => keyOf(one) === key && one.at > at && (one.movedConsumers || one.action === "replace"),
+    );
+    if (!covered.has(key) || lost.has(key) || isSeenSince || isPutBack) return [];
+    const [undo, release] = [shellCommand`relight undo ${key}`, shellCommand`relight release ${key}`];
+    return {
+      id: `consumer-ahead ${key}`,
+      kind: "consumer",
+      account,
+      stream,
+      text: `${key}: ${text}`,
+      hint: `Put the consumer back with \`${undo}\`. If it is no longer ahead and nobody needs those messages, end this alarm with \`${release}\`.`,
+      since: at,
+      until: null,
+    };
+  });
+}

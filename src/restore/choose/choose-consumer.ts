@@ -1,0 +1,71 @@
+import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
+import type { ConsumerUndo } from "../plan/choices.ts";
+import { accidentText } from "./accident.ts";
+import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
+import { Accidents } from "./find-accidents.ts";
+import { consumerAt, withFollowedPosition } from "./former-positions.ts";
+
+export interface ChosenConsumer {
+  readonly undo: ConsumerUndo;
+  /** Undefined with a time, and for a killed undo. */
+  readonly accident?: ConsumerAccident | undefined;
+}
+
+/**
+ * Finds the position to which an undo puts a consumer: the one at a time, or else the one that it has lost. `last`: the
+ * stream's last backup. Throws CONSUMER_NOT_FOUND, RESTORE_REFUSED, and the errors of repository and API.
+ */
+export async function chooseConsumer(
+  repository: Repository,
+  session: Session,
+  last: StreamEntry,
+  { name, at }: { readonly name: string; readonly at: Date | undefined },
+): Promise<ChosenConsumer> {
+  const { loss, former: all } = await (await Accidents.open(repository, session)).ofConsumers(last);
+  // The note of the killed undo has the position.
+  if (loss?.kind === "unfinished") return { undo: { name, former: [] } };
+  const stream = session.api.account === undefined ? last.stream : keyOf(last);
+  const former = all.filter((one) => one.name === name);
+  if (loss && (loss.kind === "deleted" || (!at && former.length === 0))) {
+    throw new RelightError("RESTORE_REFUSED", accidentText(loss), {
+      context: { stream: last.stream },
+      hint: hintWith`The undo of the stream brings back its consumers too: ${suggested`relight undo ${stream}`}`,
+    });
+  }
+  const found = await consumerAt(repository, last, name, at ?? new Date(last.takenAt));
+  if (at && found) {
+    const next = former.findLast(({ backup = "" }) => backup >= (found.seen.backup ?? ""))?.next;
+    const then = { ...found.seen, cause: "went-back", foundAt: at.toISOString(), next } as const;
+    return { undo: { name, former: [then], isToTime: true } };
+  }
+  if (!at && former.length > 0) {
+    const exact = await Array.fromAsync(former, (one) => withFollowedPosition(repository, last, one));
+    return { undo: { name, former: exact }, accident: consumerAccidents(last, exact)[0] };
+  }
+  if (found) return { undo: { name, former: [] } };
+  const { consumers } = await repository.readRecord(last.record);
+  const names = [...new Set([...all, ...consumers.filter(({ config }) => config.durable_name)].map((one) => one.name))];
+  throw notInBackup(last.stream, name, at, names);
+}
+
+function notInBackup(stream: string, name: string, at: Date | undefined, names: readonly string[]): RelightError {
+  const backup = at
+    ? `no backup of "${stream}" from before ${timeText(at.toISOString())} has`
+    : `the last backup of "${stream}" lacks`;
+  const known = names.length > 0 && !names.includes(name) ? `Its consumers are ${shortNameList(names)}. ` : "";
+  const time = at
+    ? "Name a time after a backup that has it."
+    : `If it was deleted long ago, add ${Flag.at} with a time before that.`;
+  return new RelightError("CONSUMER_NOT_FOUND", `${backup} a durable consumer "${name}"`, {
+    context: { stream },
+    hint: known + time,
+  });
+}

@@ -1,0 +1,39 @@
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
+import { timeText } from "../../text/text.ts";
+
+/** A consumer that has lost its position. */
+export interface ConsumerAccident extends Pick<StreamEntry, "account" | "stream"> {
+  readonly consumer: string;
+  /** `ahead`: it is or was ahead of its stream, and so skips messages. */
+  readonly kind: FormerConsumer["cause"];
+  /** The time of the last backup with its old position; RFC 3339. Null: there is none. */
+  readonly backup: string | null;
+}
+
+/** One for each consumer, the last one first. Pure. */
+export function consumerAccidents(
+  { account, stream }: Pick<StreamEntry, "account" | "stream">,
+  former: readonly FormerConsumer[],
+): readonly ConsumerAccident[] {
+  return Array.from(
+    Map.groupBy(former.toReversed(), ({ name }) => name),
+    ([consumer, own]) => {
+      const [last, first] = [own[0], own.at(-1)] as [FormerConsumer, FormerConsumer];
+      return { account, stream, consumer, kind: last.cause, backup: first.backup ?? null };
+    },
+  );
+}
+
+const happened: Readonly<Record<ConsumerAccident["kind"], string>> = {
+  deleted: "was deleted",
+  "created-anew": "was deleted and created again",
+  "went-back": "went back to an earlier position",
+  ahead: "got ahead of the stream",
+};
+
+/** 'Consumer "ship" of ORDERS was deleted after its backup of ...'. Pure. */
+export function consumerAccidentText({ stream, consumer, kind, backup }: ConsumerAccident): string {
+  const when = backup === null ? "" : ` after its backup of ${timeText(backup)}`;
+  return `Consumer "${consumer}" of ${stream} ${happened[kind]}${when}${kind === "ahead" ? ", and so skips messages" : ""}`;
+}

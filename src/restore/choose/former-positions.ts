@@ -1,0 +1,94 @@
+import {
+  formerConsumers,
+  isCreatedAgain,
+  isOfApplication,
+  positionOf,
+  sighting,
+} from "../../backup/loss/former-consumers.ts";
+import { findConsumersAhead } from "../../backup/repository/consumers-ahead.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
+import { statesAt } from "../../source/choose-state.ts";
+import { currentDate } from "../../system/context.ts";
+import { type Search, snapshotOf } from "./accident-since-backup.ts";
+
+/**
+ * The positions that the consumers of a live stream have lost, oldest first: those that backups have found, and those
+ * since the last one. `isContinued`: the stream has kept its sequences.
+ */
+export async function formerPositions(
+  search: Search,
+  last: StreamEntry,
+  info: StreamInfo,
+  isContinued: boolean,
+): Promise<readonly FormerConsumer[]> {
+  // A followed state has the successor already.
+  const { record, entry } = await snapshotOf(search, last);
+  if (info.state.consumer_count === 0 && record.consumers.length === 0 && !record.former) return [];
+  const { consumers: answering, missing } = await search.session.api.consumers(last.stream);
+  const consumers = [...answering, ...record.consumers.filter(({ name }) => missing.includes(name))];
+  const ahead = await findConsumersAhead({}, search.session, info, answering);
+  return formerConsumers(
+    { record, takenAt: entry.takenAt, restores: search.since(entry) },
+    { config: info.config, consumers, ahead, isContinued, at: currentDate().toISOString() },
+  );
+}
+
+/** The same from the repository alone: what the last backup or followed state shows. */
+export async function formerPositionsInBackup(
+  repository: Repository,
+  last: StreamEntry,
+  restores: readonly RestoreRecord[],
+): Promise<readonly FormerConsumer[]> {
+  const { record, entry } = await snapshotOf({ repository }, last);
+  const { config, consumers } = await repository.readRecord(last.record);
+  const before = { record, takenAt: entry.takenAt, restores: restoresSince(restores)(entry) };
+  const now = { config, consumers, ahead: [], isContinued: true, at: last.takenAt };
+  return last.vanishedAt === null ? formerConsumers(before, now) : [];
+}
+
+/** A consumer in the last backup or followed state before a time. Undefined if that has none of this name. */
+export async function consumerAt(
+  repository: Repository,
+  stream: Pick<StreamEntry, "account" | "stream">,
+  name: string,
+  at: Date,
+): Promise<{ readonly consumer: ConsumerInfo; readonly seen: ReturnType<typeof sighting> } | undefined> {
+  const { entry, seenUntil } = (await statesAt(repository, at, { withSafety: true })).get(keyOf(stream)) ?? {};
+  if (!entry || seenUntil !== undefined || entry.takenAt > at.toISOString()) return undefined;
+  const record = await repository.readRecord(entry.record);
+  const consumer = record.consumers.find((one) => one.name === name && isOfApplication(one));
+  return consumer && { consumer, seen: sighting(consumer, { record, takenAt: entry.takenAt }) };
+}
+
+/** A follower asks for positions about once a second. */
+const closeEnoughMs = 250;
+
+/** The same position from the last followed state that has it, if a follower has seen the consumer after its backup. */
+export async function withFollowedPosition(
+  repository: Repository,
+  stream: Pick<StreamEntry, "account" | "stream">,
+  former: FormerConsumer,
+): Promise<FormerConsumer> {
+  if (former.backup === undefined || former.cause === "ahead") return former;
+  let [low, high] = [Date.parse(former.backup), Date.parse(former.foundAt) - 1];
+  const lastState = (await statesAt(repository, new Date(high), { withSafety: true })).get(keyOf(stream));
+  let best = lastState?.entry.record.followed && (await consumerAt(repository, stream, former.name, new Date(low)));
+  if (!best) return former;
+  while (high - low > closeEnoughMs) {
+    const middle = Math.round((low + high) / 2);
+    const found = await consumerAt(repository, stream, former.name, new Date(middle));
+    const isSame: boolean =
+      found !== undefined &&
+      Date.parse(found.consumer.created) < Date.parse(former.next?.created ?? former.foundAt) &&
+      !isCreatedAgain(best.consumer, found.consumer) &&
+      positionOf(found.consumer) >= best.seen.position;
+    if (found && isSame) [best, low] = [found, middle];
+    else high = middle;
+  }
+  return { ...former, ...best.seen };
+}

@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { decideMove, gapsOf, type MoveDecision, type MoveSituation } from "./decide-move.ts";
+
+const upTo = (last: number, first = 1): SequenceRanges => SequenceRanges.from([[first, last]]);
+const listOf = (set: SequenceRanges): number[] =>
+  [...set].flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at));
+
+/** The old consumer had done 150 of 200 messages at its backup. The stream has 210 now. */
+const usual: MoveSituation = {
+  cause: "created-anew",
+  sequences: upTo(210),
+  lastSequence: 210,
+  isWorkQueue: false,
+  former: [{ after: 0, position: 150, mayHaveReached: 200 }],
+  live: { after: 0, position: 0, delivered: 0 },
+  config: { ack_policy: "explicit" },
+  resetsFrom: undefined,
+  keepOrder: false,
+  noRedeliveries: undefined,
+};
+const fromNew = { after: 200, position: 210, delivered: 210 };
+const decide = (situation: MoveSituation): MoveDecision => decideMove(situation, gapsOf(situation));
+
+function told(changes: Partial<MoveSituation>): object {
+  const { way, position, kept, because, ...sets } = decide({ ...usual, ...changes });
+  const counts = Object.entries(sets).flatMap(([name, { count }]) => (count > 0 ? [[name, count]] : []));
+  const how = { ...(kept?.pending.length && { pending: kept.pending }), ...(because && { because }) };
+  return { way, position, ...how, ...Object.fromEntries(counts) };
+}
+
+describe("where an undo puts a consumer", () => {
+  it("CU-03: lets a successor that repeats everything skip what was finished", () => {
+    assert.deepEqual(told({ resetsFrom: 0 }), { way: "reset", position: 150, unsure: 50, skipped: 150 });
+    assert.deepEqual(told({ resetsFrom: 151 }), { way: "swap", position: 150, unsure: 50, skipped: 150 });
+    assert.equal(decide({ ...usual, live: { after: 0, position: 170, delivered: 170 } }).way, "none");
+  });
+
+  it("CU-03: gives a successor what it has skipped, and repeats its later work only where order is asked for", () => {
+    const counts = { way: "swap", position: 150, missed: 50, unsure: 50 };
+    assert.deepEqual(told({ live: fromNew }), { ...counts, pending: [[151, 200]] });
+    assert.deepEqual(told({ live: fromNew, keepOrder: true }), { ...counts, again: 10, because: "keep-order" });
+    const config = { ack_policy: "explicit", max_ack_pending: 1 };
+    assert.deepEqual(told({ live: fromNew, config }), { ...counts, again: 10, because: "max_ack_pending" });
+  });
+
+  it("CU-03: delivers again all that was acknowledged since a time, and counts what is gone", () => {
+    const former = [{ after: 0, position: 150, mayHaveReached: 160 }];
+    const live = { after: 0, position: 205, delivered: 205 };
+    assert.deepEqual(told({ cause: "time", former, live, sequences: upTo(210, 171), resetsFrom: 0 }), {
+      way: "reset",
+      position: 150,
+      again: 35,
+      gone: 20,
+    });
+  });
+
+  it("gives a consumer of a work queue every job that the queue has", () => {
+    const queue = { isWorkQueue: true, sequences: upTo(210, 140) };
+    assert.deepEqual(told({ ...queue, cause: "deleted", live: undefined }), { way: "swap", position: 139, unsure: 50 });
+  });
+
+  it("CU-03: no message is missed, and none comes again that the plan does not count", () => {
+    const sequence = fc.integer({ min: 0, max: 30 });
+    const tenure = fc.tuple(sequence, sequence).map(([one, other]) => {
+      const [after, position] = [Math.min(one, other), Math.max(one, other)];
+      return { after, position, delivered: position, mayHaveReached: position };
+    });
+    const situations = fc.record({
+      present: fc.uniqueArray(fc.integer({ min: 1, max: 30 })),
+      first: sequence,
+      later: fc.array(tenure, { maxLength: 2 }),
+      live: fc.option(tenure, { nil: undefined }),
+      resetsFrom: fc.option(sequence, { nil: undefined }),
+      keepOrder: fc.boolean(),
+    });
+    const property = fc.property(situations, ({ present, first, later, ...rest }) => {
+      const all = present.toSorted((a, b) => a - b);
+      const former = [{ after: 0, position: first, mayHaveReached: first }, ...later];
+      const sequences = SequenceRanges.from(all.map((one) => [one, one] as const));
+      const { way, position, kept, again } = decide({ ...usual, ...rest, sequences, lastSequence: 30, former });
+      const { live } = rest;
+      const wasHad = (one: number): boolean =>
+        [...former, ...(live ? [live] : [])].some((held) => held.after < one && one <= held.position);
+      const from =
+        way === "none" ? (live?.position ?? 0) : kept ? Math.max(kept.least, live?.delivered ?? 0) : position;
+      const pending = way === "swap" ? SequenceRanges.from(kept?.pending ?? []) : new SequenceRanges();
+      const gets = all.filter((one) => one > from || pending.has(one));
+      assert.deepEqual(
+        all.filter((one) => !wasHad(one) && !gets.includes(one)),
+        [],
+        "missed",
+      );
+      assert.deepEqual(gets.filter(wasHad), listOf(again), "delivered again");
+    });
+    fc.assert(property, { numRuns: 3_000, seed: 81 });
+  });
+});

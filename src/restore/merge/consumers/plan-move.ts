@@ -1,0 +1,141 @@
+import { positionOf } from "../../../backup/loss/former-consumers.ts";
+import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import type { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.ts";
+import { filtersOf } from "../../../jetstream/consumer-filters.ts";
+import type { ServerVersion } from "../../../jetstream/server-version.ts";
+import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
+import type { ConsumerStart, FormerConsumer } from "../../../repository/snapshots/stream-record.ts";
+import { firstSince, type History } from "../../../source/merge/history.ts";
+import { selected } from "../../../source/merge/merge-histories.ts";
+import type { Shifts } from "../../../source/merge/shifts.ts";
+import type { GoBackReason } from "../../../source/merge/why-go-back.ts";
+import type { ConsumerUndo } from "../../plan/choices.ts";
+import { canBeReset } from "../../send/publish/recreate-consumers.ts";
+import {
+  decideMove,
+  gapsOf,
+  type MoveDecision,
+  type MoveSets,
+  type MoveSituation,
+  type Tenure,
+} from "./decide-move.ts";
+
+/** The stream in which a consumer is moved. */
+export interface MoveGround {
+  /** The stream as it is afterwards. */
+  readonly stream: History;
+  /** Where the live messages are in it. */
+  readonly shifts: Pick<Shifts, "place" | "last">;
+  readonly consumers: readonly ConsumerInfo[];
+  /** Undefined if the stream is swapped anyway. */
+  readonly version: ServerVersion | undefined;
+  readonly keepOrder: boolean;
+  readonly noRedeliveries: GoBackReason | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface PlannedMove {
+  readonly way: MoveDecision["way"];
+  readonly move: ConsumerMove;
+}
+
+/** No more is read only to count the messages of a filter. */
+const mostCounted = { messages: 100_000, bytes: 256 * 1024 * 1024 };
+
+/** Plans the undo of one consumer. It reads messages only for times and filters. Throws what the stream's source throws. */
+export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<PlannedMove> {
+  const { name, former, isToTime } = undo;
+  const { stream, shifts, signal } = ground;
+  const info = ground.consumers.find((one) => one.name === name);
+  const [first, last] = [former[0], former.at(-1)] as [FormerConsumer, FormerConsumer];
+  const config = info?.config ?? last.config;
+  const tenures = await Array.fromAsync(former, (one, at) => tenureOf(one, former[at - 1], ground));
+  const situation: MoveSituation = {
+    ...ground,
+    cause: isToTime ? "time" : last.cause,
+    sequences: stream.sequences,
+    lastSequence: stream.lastSequence,
+    isWorkQueue: stream.description.config.retention === "workqueue",
+    former: tenures,
+    live: info && {
+      after: await before(last.next?.start, ground),
+      position: shifts.place(positionOf(info)),
+      delivered: shifts.place(info.delivered.stream_seq),
+    },
+    config,
+    resetsFrom: await resetsFrom(config, ground),
+  };
+  const subjects = filtersOf(config).filter((subject) => subject !== ">");
+  const matching = async (among: SequenceRanges): Promise<SequenceRanges> =>
+    subjects.length > 0 ? await selected(stream, among, { subjects }, signal) : among;
+  const decision = decideMove(situation, await matching(gapsOf(situation)));
+  const all = decision.missed.union(decision.again).union(decision.unsure).union(decision.skipped);
+  const isEstimate = subjects.length > 0 && isTooMuch(all, stream);
+  const own = isEstimate ? all : await matching(all);
+  const count = (set: keyof MoveSets): number => decision[set].intersection(own).count;
+  const { position, kept, because } = decision;
+  const isInPlace = situation.live && situation.live.delivered <= stream.lastSequence;
+  const changes = count("missed") + count("again") + count("skipped");
+  return {
+    way: isInPlace && changes === 0 ? "none" : decision.way,
+    move: {
+      name,
+      cause: situation.cause,
+      backup: first.backup ?? null,
+      config: info ? undefined : config,
+      from: info?.delivered.stream_seq ?? null,
+      position,
+      kept,
+      missed: count("missed"),
+      again: count("again"),
+      unsure: Math.min(count("unsure"), deliveriesOf(former)),
+      skipped: count("skipped"),
+      gone: decision.gone.count,
+      isFiltered: subjects.length > 0,
+      isEstimate,
+      because,
+    },
+  };
+}
+
+const deliveriesOf = (former: readonly FormerConsumer[]): number =>
+  former.reduce((sum, { deliveries = Number.POSITIVE_INFINITY }) => sum + deliveries, 0);
+
+function isTooMuch({ count }: SequenceRanges, { description, sequences }: History): boolean {
+  const bytesEach = (description.facts.bytes ?? 0) / Math.max(1, sequences.count);
+  return count > mostCounted.messages || count * bytesEach > mostCounted.bytes;
+}
+
+async function tenureOf(
+  one: FormerConsumer,
+  previous: FormerConsumer | undefined,
+  ground: MoveGround,
+): Promise<Tenure> {
+  const { stream } = ground;
+  // The stream may have gone back since that backup, and have given the same sequences to other messages.
+  const known = await lastBefore(stream, (parseRfc3339(one.lastTime ?? "") ?? 0n) + 1n);
+  const end = one.cause === "ahead" ? undefined : parseRfc3339(one.next?.created ?? one.foundAt);
+  return {
+    after: await before(previous?.next?.start, ground),
+    position: Math.min(one.position, known),
+    mayHaveReached: end === undefined ? stream.lastSequence : await lastBefore(stream, end),
+  };
+}
+
+/** The sequence before the first message since a time. */
+async function lastBefore(stream: History, time: bigint): Promise<number> {
+  return ((await firstSince(stream, time))?.sequence ?? stream.lastSequence + 1) - 1;
+}
+
+async function before(start: ConsumerStart | undefined, { stream, shifts }: MoveGround): Promise<number> {
+  if (start?.time !== undefined) return await lastBefore(stream, parseRfc3339(start.time) ?? 0n);
+  return start?.sequence && start.sequence > 1 ? shifts.place(start.sequence - 1) : 0;
+}
+
+/** A server resets no consumer to before its start. */
+async function resetsFrom(config: ConsumerConfig, ground: MoveGround): Promise<number | undefined> {
+  if (!ground.version || !canBeReset(config, ground.version)) return undefined;
+  const time = config.opt_start_time ? String(config.opt_start_time) : undefined;
+  return await before({ time, sequence: Number(config.opt_start_seq ?? 1) }, ground);
+}

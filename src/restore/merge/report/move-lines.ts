@@ -1,0 +1,47 @@
+import { Flag } from "../../../hints/flag.ts";
+import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
+import { countText, groupDigits, timeText } from "../../../text/text.ts";
+import { reasonLines } from "./consumer-lines.ts";
+
+/** Where a consumer goes, without a full stop. `isDone`: it has gone there. Pure. */
+export function moveText({ name, from, position, backup, kept, cause }: ConsumerMove, isDone = false): string {
+  const who = `Consumer "${name}"`;
+  if (kept?.pending.length) return `${who} ${isDone ? "has kept" : "keeps"} its position, and gets what it has missed`;
+  const next = `goes on at sequence ${groupDigits(position + 1)}`;
+  if (isDone) return `${who} ${from === null ? "is back, and " : ""}${next}`;
+  const source = backup === null ? "because no backup has its position" : `as in its backup of ${timeText(backup)}`;
+  if (from === null) return `${who} is created again, and ${next}, ${source}`;
+  if (cause === "ahead") return `${who} was ahead of the stream. It ${next}, ${source}`;
+  return `${who} ${next} instead of ${groupDigits(from + 1)}, ${source}`;
+}
+
+/** What a move means for the consumer's application. Pure. */
+export function moveLines(move: ConsumerMove): string[] {
+  const { missed, again, unsure, skipped, gone, isEstimate, isFiltered, cause, kept } = move;
+  const amount = (count: number, isBound = isEstimate): string =>
+    count === 0 ? "no messages" : `${isBound ? "up to " : ""}${countText(count, "message")}`;
+  const when = cause === "time" ? "" : " after that backup";
+  return [
+    ...(missed > 0 ? [`It gets ${amount(missed)} that it has missed${sequencesText(move)}.`] : []),
+    ...(kept?.pending.length ? [`They come after newer ones. To keep the order, add ${Flag.keepOrder}.`] : []),
+    ...(again > 0
+      ? [`${capital(amount(again))} that it has had will be delivered again.`, ...reasonLines(move.because)]
+      : []),
+    ...(unsure > 0 ? [`It may get ${amount(unsure, true)} twice, which it may have acknowledged${when}.`] : []),
+    ...(again + unsure === 0 ? ["It gets no message again."] : []),
+    skipped > 0 ? `It skips ${amount(skipped)} that it had acknowledged by then.` : "It skips no message.",
+    gone > 0
+      ? `The stream no longer has ${amount(gone, isFiltered)} that it should get.`
+      : "The stream has all messages that it should get.",
+  ];
+}
+
+function sequencesText({ kept }: ConsumerMove): string {
+  const [first, last] = [kept?.pending[0]?.[0], kept?.pending.at(-1)?.[1]];
+  if (first === undefined || last === undefined) return "";
+  return first === last
+    ? ` (sequence ${groupDigits(first)})`
+    : ` (from sequences ${groupDigits(first)} to ${groupDigits(last)})`;
+}
+
+const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

@@ -1,0 +1,51 @@
+import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
+import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt, withPosition } from "./merge-consumers.ts";
+
+/**
+ * Puts consumers of a merged stream where their moves say. They may have gone on since the moves were planned.
+ * `sequences`: the stream's messages. Pure.
+ */
+export function withMoves(
+  merged: MergedConsumers,
+  moves: readonly ConsumerMove[],
+  { sequences, returning }: { readonly sequences: SequenceRanges; readonly returning: SequenceRanges },
+): MergedConsumers {
+  const consumers = new Map(merged.consumers.map((one) => [one.name, one]));
+  const outcomes = new Map(merged.outcomes.map((one) => [one.name, one]));
+  const past = new Map(merged.past);
+  for (const move of moves) {
+    const { name, config, position } = move;
+    const live = consumers.get(name);
+    const consumer = live ?? { name, config: { name, ...config } };
+    const state = withPosition(stateAt(consumer, ...placeOf(consumer, move, sequences)), consumer.config);
+    consumers.set(name, { ...consumer, state });
+    const twice = move.again + move.unsure;
+    const gets = Math.min(outcomes.get(name)?.gets ?? 0, returning.above(position).count);
+    outcomes.set(name, { name, from: outcomes.get(name)?.from ?? "backup", gets, twice } satisfies MergedConsumer);
+    past.set(name, {
+      deliveries: 0,
+      lateAcks: new SequenceRanges(),
+      ...past.get(name),
+      twice,
+      redelivered: undefined,
+      goesBack: undefined,
+    });
+  }
+  return { consumers: [...consumers.values()], outcomes: [...outcomes.values()], past };
+}
+
+/** The last delivered sequence, and the messages below it that are pending. */
+function placeOf(
+  { state }: ArchivedConsumer,
+  { position, kept, cause }: ConsumerMove,
+  sequences: SequenceRanges,
+): [number, SequenceRanges] {
+  // The merge may owe it still older messages.
+  const floor = cause === "ahead" && state ? Math.min(position, state.ackFloor.stream) : position;
+  if (!kept) return [floor, new SequenceRanges()];
+  const inFlight = state ? pendingOf(state).above(kept.least) : new SequenceRanges();
+  const pending = SequenceRanges.from(kept.pending).intersection(sequences).union(inFlight);
+  return [Math.max(kept.least, state?.delivered.stream ?? 0), pending];
+}
