@@ -6,7 +6,7 @@ type Case = readonly [story: keyof typeof applicationStories, version: string, s
 
 describe("what applications see of an undo", { concurrency: 4 }, () => {
   for (const size of testedCases<1 | 3>([3], 1)) {
-    it(`MG-40: nats.go goes on after a swap on ${size === 1 ? "a single server" : "three replicas"}`, async () => {
+    it(`MG-40, MG-58: nats.go goes on after a swap on ${size === 1 ? "a single server" : "three replicas"}`, async () => {
       await workersGoOn({ version: "2.15", size, way: "swap" }, ["go consume", "go fetch", "go ordered"]);
     });
   }

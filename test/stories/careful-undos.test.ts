@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../src/errors.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import { RealClient } from "../support/clients/real-client.ts";
+import { pullEndlessly } from "../support/endless-pull.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
@@ -132,6 +133,21 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.deepEqual(await settings(), ["mine", 60e9]);
   });
 
+  it("MG-56, MG-58: a worker whose pull never expires needs a restart, and no other one does", async () => {
+    await backedUp("H", {});
+    await createConsumer(stage.nc, "H", { durable_name: "tasks" });
+    for (const name of ["work", "tasks"]) await answer(stage.nc, await fetchMessages(stage.nc, "H", name, 1));
+    await purgeStream(stage.nc, "H");
+    // The hold would wait 40 s for an earlier pull. A held consumer takes this one too, as it does from a busy worker.
+    await stage.kill(({ text }) => text.includes("_RELIGHT.BLOCKED"), "undo", "H", "--yes");
+    await eventually(async () => assert.match(String((await stage.info("H")).config.subjects), /BLOCKED/));
+    await pullEndlessly(stage.nc, "H", "tasks");
+    const said = await stage.expect(3, "undo", "H", "--yes");
+    assert.match(said, /WRONG: the swap cut off 1 pull of consumer "tasks", and no worker is back\n +Restart its/);
+    assert.match(said, /note: no worker is back yet at consumer "work"/);
+    assert.equal(said.match(/restart/gi)?.length, 1, said);
+  });
+
   it("MG-40: names a consumer whose client has gone", async () => {
     await backedUp("G", { deliver_subject: "to.g" });
     await purgeStream(stage.nc, "G");
@@ -140,7 +156,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await eventually(async () => assert.equal((await consumerOf("G")).push_bound, true));
     assert.match(
       await stage.expect(0, "undo", "G", "--yes"),
-      /workers of consumer "work" pause.*no worker is back yet at consumer "work"/s,
+      /workers of consumer "work" may pause.*no worker is back yet at consumer "work"/s,
     );
   });
 });

@@ -64,8 +64,7 @@ export async function workersGoOn(setting: Setting, kinds: readonly ClientKind[]
     const isPast = client.kind.includes("ordered") && setting.way === "swap";
     await expectAll(client, [...(isPast ? [] : old), ...acknowledged(publisher)]);
   }
-  // After a change of its consumer's leader, nats.js waits for a missed heartbeat, and is named.
-  assert.doesNotMatch(said, /go_consume.* have not returned|reset consumer/);
+  assert.doesNotMatch(said, /restart(?! servers)|cut off|reset consumer/i);
   assert.equal(said.match(/all data is sent/g)?.length ?? 0, setting.way === "swap" ? 1 : 0, said);
   for (const kind of pulling) {
     const { config } = await jsRequest<ConsumerInfo>(stage.nc, `CONSUMER.INFO.ORDERS.${consumerOf(kind)}`);

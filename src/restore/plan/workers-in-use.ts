@@ -78,7 +78,7 @@ export async function workerWarnings(
   const limit = "raise the inactive_threshold of the stream's consumer_limits to 1 min first";
   return [
     mayUpdate
-      ? `${whose} pause for up to a minute; some clients end instead, such as Rust's and .NET's, and need a restart`
+      ? `${whose} may pause for about a minute`
       : `${whose} may stop until they are restarted, because this user may not update consumers`,
     ...(expiring.length > 0
       ? [`the server may delete ${consumerNames(expiring)} before a worker is back; ${limit}`]

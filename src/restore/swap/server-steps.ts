@@ -325,11 +325,13 @@ export class ServerSteps implements SwapSteps {
       await this.#holdName(state === "saved" && (saved.length > 1 || !this.order.live));
     }
     const consumers =
-      taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : [];
+      taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : undefined;
+    const waiting = consumers ?? (await this.#workers.listIfUsed());
     const live = await this.#lookAtOnce();
     if (stateOf(this.facts, live) !== state) throw stillChanging(this.#stream);
     throwIfCancelled(this.#cancellable);
-    this.facts.push({ kind: "deleting", taken, consumers });
+    this.facts.push({ kind: "deleting", taken, consumers: consumers ?? [] });
+    this.#workers.noteDeletion(waiting);
     await session.api.deleteStream(this.#stream);
     if (taken && this.order.content) await this.#keeper.afterDeletion();
   }

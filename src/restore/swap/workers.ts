@@ -21,22 +21,29 @@ import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, retry, until } from "../../system/until.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
-import type { Fault, Findings } from "../plan/fault.ts";
+import { type Fault, type Findings, joinFindings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import {
   canBeKept,
   consumersInUse,
   isListening,
+  isReader,
   isShortLived,
   thresholdLimit,
   withWorkers,
 } from "../plan/workers-in-use.ts";
+import { areBack, isStuck, judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
 import { keptMs } from "./keep-at-origins.ts";
 
 const atOnce = 16;
 const mostRounds = 3;
 /** A hold that takes longer than this is announced. */
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
+
+/** By stream and consumer. One swap may take a stream away, and a later one over the same connection bring it back. */
+const seenOver = new WeakMap<JetStreamApi, Map<string, Map<string, SeenWorkers>>>();
+
+const unseen = { pullsBefore: 0, cutOff: 0, wasHeld: false, pullsAfter: 0, isActive: false };
 
 async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, config: ConsumerConfig): Promise<void> {
   const action = isAtLeast(api.serverVersion, 2, 10) ? "update" : undefined;
@@ -52,7 +59,9 @@ export class Workers {
   readonly #api: JetStreamApi;
   readonly #stream: string;
   /** The consumers that had a worker. */
-  readonly #used = new Set<string>();
+  readonly #seen: Map<string, SeenWorkers>;
+  /** The consumers that were held without a wait for their pulls. */
+  readonly #hurried = new Set<string>();
   /** How each consumer that this run has held gets its marks back. */
   readonly #marks = new Map<string, (config: ConsumerConfig) => ConsumerConfig>();
   #mayBeHeld = false;
@@ -64,6 +73,7 @@ export class Workers {
     this.#context = context;
     this.#api = api;
     this.#stream = stream;
+    this.#seen = new Map(seenOver.get(api)?.get(stream));
   }
 
   /** An earlier run, or a backup that was made during one, may have left consumers held. */
@@ -87,11 +97,16 @@ export class Workers {
     const api = this.#api;
     const all = await this.#list();
     const now = clockOf(this.#context).now();
-    for (const name of withWorkers(all, now)) this.#used.add(name);
+    const used = new Set(withWorkers(all, now));
+    for (const { name, num_waiting } of all.filter((one) => used.has(one.name)))
+      this.#note(name, ({ pullsBefore }) => ({ pullsBefore: Math.max(pullsBefore, num_waiting) }));
     const keptNs = Math.min(keptMs * 1e6, thresholdLimit(config));
     const inUse = consumersInUse(all, now).filter((one) => !tried.has(one.name) && canBeKept(one, config));
     if (inUse.length === 0) return false;
-    for (const { name } of inUse) tried.add(name);
+    for (const { name } of inUse) {
+      tried.add(name);
+      if (patience.withinMs === 0) this.#hurried.add(name);
+    }
     this.#mayBeHeld = true;
     let waiting: ConsumerInfo[] = [];
     await inParallel(inUse, atOnce, async (one) => {
@@ -112,8 +127,29 @@ export class Workers {
     };
     if ((await until(context, quickly, haveEnded)) || patience.withinMs === 0) return true;
     this.#tell(`waiting up to ${patience.withinMs / 1000} s for the pulls of ${consumerNames(waiting)} to end`);
-    await until(context, patience, haveEnded);
+    if (!(await until(context, patience, haveEnded)))
+      this.#tell(`pulls of ${consumerNames(waiting)} still wait, and will be cut off`);
     return true;
+  }
+
+  /** The consumers, unless no worker was seen. */
+  async listIfUsed(): Promise<readonly ConsumerInfo[]> {
+    return this.#seen.size > 0 || this.#mayBeHeld ? await this.#list() : [];
+  }
+
+  /**
+   * Counts the pulls that a deletion cuts off, from the last look before it. The end of the hold proves nothing: a held
+   * consumer still takes a pull that has no expiry.
+   */
+  noteDeletion(all: readonly ConsumerInfo[]): void {
+    for (const { name, num_waiting, config } of all.filter((one) => isReader(one) && one.num_waiting > 0)) {
+      this.#note(name, ({ cutOff, wasHeld }) => ({
+        cutOff: Math.max(cutOff, num_waiting),
+        wasHeld: wasHeld || (isHeld(config) && !this.#hurried.has(name)),
+      }));
+    }
+    const streams = seenOver.get(this.#api) ?? new Map();
+    seenOver.set(this.#api, streams.set(this.#stream, this.#seen));
   }
 
   /**
@@ -135,7 +171,7 @@ export class Workers {
     const marked = all.filter(({ config }) => isMarked(config));
     await inParallel(marked, atOnce, async (one) => {
       if (endsKeeping && !isHeld(one.config)) return await this.#setBack(one, withoutHold(one.config));
-      this.#used.add(one.name);
+      this.#note(one.name);
       await this.#setBack(one, isShortLived(one) ? takingPulls(one.config) : withoutHold(one.config));
     });
   }
@@ -145,46 +181,52 @@ export class Workers {
    * these their own `inactive_threshold` back. Never throws.
    */
   async awaitReturn(): Promise<Findings> {
-    const away = new Map<string, ConsumerInfo | undefined>([...this.#used].map((name) => [name, undefined]));
+    seenOver.get(this.#api)?.delete(this.#stream);
+    const seen = this.#seen;
+    /** The consumers at which no worker at all has shown. */
+    const idle = new Map<string, ConsumerInfo>();
+    const areAllBack = (): boolean => [...seen.values()].every(areBack);
     const look = async (): Promise<boolean> => {
-      const listed = away.size > 0 ? await this.#api.consumers(this.#stream).catch(ignoring()) : undefined;
+      const listed = areAllBack() ? undefined : await this.#api.consumers(this.#stream).catch(ignoring());
       const names = listed && new Set([...listed.consumers.map(({ name }) => name), ...listed.missing]);
       // A client may delete its consumer at any time.
-      for (const name of away.keys()) if (names?.has(name) === false && away.delete(name)) this.#used.delete(name);
-      for (const one of listed?.consumers ?? []) {
-        if (!away.has(one.name)) continue;
-        away.set(one.name, one);
-        const before = this.#released.get(one.name) ?? one.delivered.consumer_seq;
-        this.#released.set(one.name, before);
-        if (!isListening(one) && one.delivered.consumer_seq <= before) continue;
-        away.delete(one.name);
-        if (isKept(one.config)) await this.#setBack(one, withoutHold(one.config)).catch(ignoring());
+      for (const name of seen.keys()) if (names?.has(name) === false && seen.delete(name)) idle.delete(name);
+      for (const one of listed?.consumers.filter(({ name }) => seen.has(name)) ?? []) {
+        if (await this.#noteReturn(one)) idle.delete(one.name);
+        else idle.set(one.name, one);
       }
-      return away.size === 0;
+      return areAllBack();
     };
-    const expiring = (): readonly ConsumerInfo[] =>
-      [...away.values()].flatMap((one) => (one && isShortLived(one) ? one : []));
+    const expiring = (): readonly ConsumerInfo[] => [...idle.values()].filter(isShortLived);
     await until(uncancelled(this.#context), timings.clientsReturn, look);
     if (expiring().length > 0) {
       this.#tell(
         `waiting up to ${timings.workersReturn.withinMs / 1000} s for the workers of ${consumerNames(expiring())}`,
       );
-      const areBack = async (): Promise<boolean> => (await look()) || expiring().length === 0;
+      const areSafe = async (): Promise<boolean> => (await look()) || expiring().length === 0;
       // The stream is complete, so Ctrl-C only ends the wait.
-      await until(this.#context, timings.workersReturn, areBack).catch(() => {});
+      await until(this.#context, timings.workersReturn, areSafe).catch(() => {});
     }
-    const namesOf = (names: readonly string[]): string => consumerNames(names.toSorted().map((name) => ({ name })));
-    const back = [...this.#used].filter((name) => !away.has(name));
-    const unseen = [...away].flatMap(([name, one]) => (one && isShortLived(one) ? [] : name));
-    return {
-      faults: [...this.#faults, ...expiring().map(stillKept)],
-      notes: [
-        ...(back.length > 0 ? [`a worker is back at ${namesOf(back)}; any other one there may need a restart`] : []),
-        ...(unseen.length > 0
-          ? [`no worker is back yet at ${namesOf(unseen)}; restart those that take no messages within a minute`]
-          : []),
-      ],
-    };
+    const kept = new Set(expiring().map(({ name }) => name));
+    const judged = judgeWorkers([...seen.values()].filter((one) => isStuck(one) || !kept.has(one.name)));
+    return joinFindings([{ faults: this.#faults }, judged, { faults: expiring().map(stillKept) }]);
+  }
+
+  /** Returns whether any worker has shown. The first one ends the keeping. */
+  async #noteReturn(one: ConsumerInfo): Promise<boolean> {
+    const { name, num_waiting, delivered, config } = one;
+    const before = this.#released.get(name) ?? delivered.consumer_seq;
+    this.#released.set(name, before);
+    const wasActive = this.#seen.get(name)?.isActive;
+    const isActive = wasActive || isListening(one) || delivered.consumer_seq > before;
+    this.#note(name, ({ pullsAfter }) => ({ pullsAfter: Math.max(pullsAfter, num_waiting), isActive }));
+    if (isActive && !wasActive && isKept(config)) await this.#setBack(one, withoutHold(config)).catch(ignoring());
+    return isActive;
+  }
+
+  #note(name: string, change?: (seen: SeenWorkers) => Partial<SeenWorkers>): void {
+    const seen = this.#seen.get(name) ?? { name, ...unseen };
+    this.#seen.set(name, { ...seen, ...change?.(seen) });
   }
 
   /** Throws TIMEOUT. */
