@@ -119,6 +119,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       signal: options.signal,
       clock: options.clock,
       say,
+      warn: (text) => options.onEvent?.({ kind: "warning", text }),
     });
     sent = true;
     backups = done.backups ?? [];

@@ -22,6 +22,7 @@ import { pause } from "../../../system/until.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/note-done.ts";
+import type { ManualCheck } from "../../state/ledger.ts";
 import { skippedText } from "../../state/loss-text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import type { RestoredLoss } from "../recovery-losses.ts";
@@ -68,6 +69,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       return {
         evidence: [...evidence, ...notes.map((text) => warningMark + text)],
         loss: lossOf(context, result, sources),
+        checks: faultChecks(context, result),
       };
     }
     target = await observeAgain(context);
@@ -83,16 +85,21 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   const skipped = skippedText(view.memory.get(keyOf(context))?.loss, result?.plan?.merge?.renumbered?.by);
   const evidence = [...evidenceOf(result, backup), ...(skipped ? [warningMark + skipped] : []), ...safety.evidence];
   const loss = lossOf(context, result, sources);
+  const checks = faultChecks(context, result);
   const hadStub = newer !== null || Boolean(unfinished?.saved.length);
-  if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss };
+  if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss, checks };
   // What it has copied again has taken the place of the backup's messages, which is no loss.
   const at = currentDate(context).toISOString();
   await context.note((ledger) => withMerged(ledger, keyOf(context), at));
-  return {
-    evidence,
-    loss,
-    checks: result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [],
-  };
+  const repeats = result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [];
+  return { evidence, loss, checks: [...checks, ...repeats] };
+}
+
+/** No later plan shows what is wrong around a restored stream, such as a worker that hangs. */
+function faultChecks(context: StepContext, result: StreamRestoreResult | undefined): readonly ManualCheck[] {
+  const key = keyOf(context);
+  const { faults = [] } = result?.status === "restored" ? result.done.outcome : {};
+  return faults.map(({ text, hint }, at) => ({ step: `ask:fault-${at + 1}:${key}`, text: `${key}: ${text}`, hint }));
 }
 
 type Restore = Pick<RestoreStreamsOptions, "sources"> &
@@ -124,7 +131,13 @@ async function restore(
     },
     tool: context.tool,
     signal: context.signal,
+    agree: async (plans) => {
+      const swaps = plans.filter(({ merge }) => merge && merge.found !== "missing");
+      for (const text of swaps.flatMap(({ warnings }) => warnings)) context.warn?.(`${keyOf(context)}: ${text}`);
+      return true;
+    },
     onEvent: (event) => {
+      if (event.kind === "notice") context.say(event.text);
       if (event.kind === "blocking") context.say("its publishers get errors until it is merged");
       if (event.kind === "sending") context.say(`${event.bytes} of ${event.totalBytes} bytes sent`);
       if (event.kind === "finishing") context.say("the server creates the stream");

@@ -47,6 +47,8 @@ export interface StepContext extends Context {
   readonly note: (change: (ledger: Ledger) => Ledger) => Promise<unknown>;
   /** Reports progress to a person. */
   readonly say: (text: string) => void;
+  /** Tells a person at once what the step is about to do to applications. */
+  readonly warn?: ((text: string) => void) | undefined;
 }
 
 /** What was learned while a step was carried out. The next probe shows whether it took effect. */
