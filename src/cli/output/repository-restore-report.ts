@@ -13,7 +13,7 @@ import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
 import { lostJson, printLost } from "./left-out.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printManyPlans, printManyResults } from "./many-merges.ts";
-import { printJson, printMessage, printNotice, printSummary, printText } from "./print-text.ts";
+import { printJson, printMessage, printNotice, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { isNotice, type PrintTimes, printRunNotice, restoreEvents, showJobProgress } from "./restore-events.ts";
 import { printRestoreWarnings } from "./restore-report.ts";
@@ -70,6 +70,7 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
   return {
     eventText: (event, screen) => {
       if (event.kind === "plan") printText(`${sitePlanText(event.plan, event.leftOut, dryRun)}\n`);
+      else if (event.kind === "warning") printWarning(`${event.warning}\n`);
       else if (event.kind === "progress") showJobProgress(event.progress, screen);
       else printOther(event);
     },

@@ -35,6 +35,7 @@ export type SiteEvent =
   /** `lostAt`: "latest" stops before the backups since then, which found the site empty. `lost`: see `SiteBackup`. */
   | { readonly kind: "chosen"; readonly lostAt: string | undefined; readonly lost: readonly string[] }
   | { readonly kind: "plan"; readonly plan: SitePlan; readonly leftOut: readonly Remainder[] }
+  | { readonly kind: "warning"; readonly warning: string }
   | { readonly kind: "site-result"; readonly result: SiteStreamResult };
 
 export interface RestoredAccounts extends RestoredSite {
@@ -111,6 +112,7 @@ export async function restoreAllAccounts(
       return true;
     },
     onUnrecorded: warn,
+    onWarning: (warning) => onEvent({ kind: "warning", warning }),
     onLost: request.salvage ? (one) => void lost.push(one) : undefined,
     onPlan: (plan, leftOut) => onEvent({ kind: "plan", plan, leftOut }),
     onProgress: (progress) => onEvent({ kind: "progress", progress }),

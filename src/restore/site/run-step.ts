@@ -5,6 +5,7 @@ import { timings } from "../../jetstream/timings.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { pause } from "../../system/until.ts";
 import { known } from "../job/restore-result.ts";
+import { foldedRemarks } from "../merge/report/many-merges.ts";
 import { notesWithFaults } from "../plan/fault.ts";
 import type { LossReport } from "../plan/loss-report.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -111,6 +112,13 @@ function restoreOnce(
         onUnrecorded,
         repository: action === "merge" || isRecorded ? repository : undefined,
         shared: { elsewhere, restored: restoredOrigins(own, context) },
+        agree: async (plans) => {
+          const remarks = plans.flatMap((plan) =>
+            warningsOf(plan).map((text) => ({ stream: byName.get(plan.stream)?.name ?? plan.stream, text })),
+          );
+          for (const warning of foldedRemarks(remarks)) run.options.onWarning?.(warning);
+          return true;
+        },
         onEvent: (event) => {
           const one = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);
           if (one) context.onEvent(one, event);

@@ -64,6 +64,8 @@ export interface RestoreSiteOptions extends Context {
   readonly onPlan?: ((plan: SitePlan, leftOut: readonly Remainder[]) => void) | undefined;
   /** Asked once, if the plan would change something. Default: it goes on. */
   readonly agree?: ((plan: SitePlan) => Promise<boolean>) | undefined;
+  /** Gets the warnings of merges before they begin. The site's plan lacks those, because merges are planned later. */
+  readonly onWarning?: ((warning: string) => void) | undefined;
   readonly onEvent?: ((event: StreamRestoreEvent, stream: PlannedStream) => void) | undefined;
   readonly onProgress?: ((progress: JobProgress) => void) | undefined;
   readonly onResult?: ((result: SiteStreamResult) => void) | undefined;
