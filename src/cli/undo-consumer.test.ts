@@ -76,7 +76,7 @@ describe("relight undo --consumer", () => {
       await scene.undoShip(),
       /no longer has 5 messages[\s\S]*relight undo PURGED --at [\s\S]*Only in a backup:\n +PURGED: 25 messages/,
     );
-    assert.match((await scene.relight(0, "backup", "PURGED")).stdout, /LOSS .*PURGED lost data/);
+    assert.match((await scene.relight(16, "backup", "PURGED")).stdout, /relight undo .*PURGED/);
     assert.match((await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr, /consumers are .*ship/);
   });
 });

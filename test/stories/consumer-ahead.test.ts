@@ -25,7 +25,8 @@ async function afterPowerCut(story: RepositoryStory, left: 0 | 30): Promise<Cons
     await server.server.terminate("SIGTERM");
     await change();
     await server.server.launch();
-    await eventually(() => server.session.api.streamInfo("ORDERS"));
+    // A request that is sent before the client has reconnected would wait for its timeout.
+    await eventually(() => server.nc.rtt());
   };
   if (left > 0) await whileDown(() => cp(messages, copy, { recursive: true }));
   await scene.publish(10);

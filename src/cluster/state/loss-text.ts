@@ -1,3 +1,4 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import { groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
 
@@ -29,13 +30,22 @@ function windowText(from: string, until: string): string {
   return `${start.replace(" UTC", "")} to ${end.replace(start.slice(0, 11), "")}`;
 }
 
-/** What a person has to do after a merge that raised the newer sequences `by` so much. null: nothing. Pure. */
-export function skippedText(loss: StreamLoss | undefined, by = 0): string | null {
-  if (!loss?.consumers?.length) return null;
+/**
+ * What a person has to do about the consumers that were ahead. `by`: a merge has raised the newer sequences so much.
+ * `moved`: it has put these consumers back. null: nothing. Pure.
+ */
+export function skippedText(
+  { account, name, loss }: Pick<LedgerStream, "account" | "name" | "loss">,
+  { by = 0, moved = [] }: { readonly by?: number | undefined; readonly moved?: readonly string[] | undefined } = {},
+): string | null {
+  const names = (loss?.consumers ?? []).filter((one) => !moved.includes(one));
+  if (!loss || names.length === 0) return null;
   // The consumer may have gone on after the last probe, so only the least end is known.
   const from = loss.firstSeq === null ? "" : ` from ${groupDigits(loss.firstSeq + by)} on,`;
   const which = `the sequences${from} at least up to ${groupDigits(loss.lastSeq + by)}`;
-  return `${whoWasAhead(loss.consumers, Number.POSITIVE_INFINITY)} and may have skipped new messages: check ${which}`;
+  const command = shellCommand`relight undo ${streamKey(account, name)} --consumer ${names[0]} --at ${loss.until}`;
+  const how = `This sets ${names.length === 1 ? "it" : "the first"} back to its last backup before the loss: ${command}`;
+  return `${whoWasAhead(names, Number.POSITIVE_INFINITY)} and may have skipped new messages: ${which}. ${how}`;
 }
 
 const whoWasAhead = (names: readonly string[], shown: number): string =>

@@ -61,8 +61,8 @@ describe("a stream that went back", () => {
         "consumer work was ahead and may skip new messages",
     );
     assert.match(
-      skippedText(found?.loss, 60) ?? "",
-      /^consumer work was ahead .* sequences from 361 on, at least up to 460$/,
+      skippedText({ account: "APP", name: "ORDERS", loss: found?.loss }, { by: 60 }) ?? "",
+      /^consumer work was ahead .* sequences from 361 on, at least up to 460\. .* relight undo APP\/ORDERS --consumer work --at \S+$/,
     );
   });
 

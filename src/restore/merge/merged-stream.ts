@@ -30,7 +30,7 @@ export async function lacksOnlyExpired({ prepared: { plan }, backups }: PlannedM
 
 /** What a merge did, for the repository. */
 export function mergedStream(
-  { backups, merge, prepared, renumbering, append, moved }: PlannedMerge,
+  { backups, merge, prepared, renumbering, append, reset, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
 ): LoggedStream {
@@ -38,8 +38,8 @@ export function mergedStream(
   const whole = prepared.options.cut || moved?.isAlone ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,
-    // Without work, it records an append that was killed at its end.
-    action: append || (done.appended && prepared.plan.action === "skip") ? "append" : "merge",
+    // Without work, it records an append that was killed at its end. Like an append, a reset changes no earlier message.
+    action: append || reset || (done.appended && prepared.plan.action === "skip") ? "append" : "merge",
     returned: (append?.sequences ?? merge.returning).count,
     appended: done.appended,
     source: backups[0] && !moved?.isAlone ? sourceText(backups[0], stream) : undefined,

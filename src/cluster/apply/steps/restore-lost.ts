@@ -4,6 +4,7 @@ import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
 import type { SharedByCalls } from "../../../restore/job/run-options.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
+import { deliveryLines, moveText } from "../../../restore/merge/report/move-lines.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import { originsOf } from "../../../restore/plan/copying-rules.ts";
@@ -82,7 +83,8 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     choices: { config, ifExists: "merge", endsLoss: true },
     mergeSafety: safety,
   });
-  const skipped = skippedText(view.memory.get(keyOf(context))?.loss, result?.plan?.merge?.renumbered?.by);
+  const [known, { renumbered, moved } = {}] = [view.memory.get(keyOf(context)), result?.plan?.merge];
+  const skipped = known && skippedText(known, { by: renumbered?.by, moved: moved?.moves.map(({ name }) => name) });
   const evidence = [...evidenceOf(result, backup), ...(skipped ? [warningMark + skipped] : []), ...safety.evidence];
   const loss = lossOf(context, result, sources);
   const checks = faultChecks(context, result);
@@ -218,6 +220,9 @@ function evidenceOf(result: StreamRestoreResult | undefined, backup: string): re
     merge
       ? warningMark + mergedText(merge, messages)
       : `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,
+    ...(merge?.moved?.moves ?? []).map(
+      (move) => warningMark + [`${moveText(move)}.`, ...deliveryLines(move)].join(" "),
+    ),
     ...notesWithFaults(outcome),
     // The number of replicas is changed only until the next step.
     ...[...warnings, ...changes.filter((text) => !/replicas/.test(text))].map((text) => warningMark + text),

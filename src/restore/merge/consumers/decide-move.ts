@@ -52,18 +52,22 @@ function finished({ cause, former, live, sequences, lastSequence, isWorkQueue }:
   return isWorkQueue ? all.difference(sequences) : all;
 }
 
-/** The unfinished messages that lie before finished ones. Only these need the consumer's filter to decide. Pure. */
-export function gapsOf(situation: MoveSituation): SequenceRanges {
-  const done = finished(situation);
-  return situation.sequences.upTo(done.intersection(situation.sequences).last).difference(done);
+/** The last message that is finished, or that the live consumer has passed. */
+function reached(situation: MoveSituation): number {
+  const { cause, live, sequences } = situation;
+  return Math.max(finished(situation).intersection(sequences).last, cause === "time" ? 0 : (live?.position ?? 0));
 }
+
+/** The unfinished messages that consumers have passed. Only these need the consumer's filter to decide. Pure. */
+export const gapsOf = (situation: MoveSituation): SequenceRanges =>
+  situation.sequences.upTo(reached(situation)).difference(finished(situation));
 
 /** `gaps`: those of {@link gapsOf} that match the consumer's filter. Pure. */
 export function decideMove(situation: MoveSituation, gaps: SequenceRanges): MoveDecision {
   const { cause, sequences, lastSequence, former, live, isWorkQueue } = situation;
   const done = finished(situation);
   const lastDone = done.intersection(sequences).last;
-  const owed = gaps.union(sequences.above(lastDone));
+  const owed = gaps.union(sequences.above(reached(situation)));
   const position = gaps.count > 0 ? gaps.first - 1 : Math.min(done.last, (owed.first || lastSequence + 1) - 1);
   const passed = owed.upTo(live?.position ?? 0);
   const isAhead = live !== undefined && live.delivered > lastSequence;

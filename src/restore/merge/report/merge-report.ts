@@ -9,7 +9,7 @@ import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-pla
 import { roomText } from "../../plan/room-needed.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
 import { consumerLines, orderResultLines } from "./consumer-lines.ts";
-import { moveLines, moveText } from "./move-lines.ts";
+import { deliveryLines, goneLine, moveText, skippedLine } from "./move-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
@@ -33,18 +33,15 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   const isAppend = merge.way === "append";
   const which = messages > 0 ? ` (${isAppend ? "old " : ""}${sequencesText(returning)})` : "";
   return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
-    `${countText(messages, "message")} ${verb(messages, "come")} back${which}.`,
+    ...(messages === 0 && moves.length > 0
+      ? []
+      : [`${countText(messages, "message")} ${verb(messages, "come")} back${which}.`]),
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
     ...withoutRoom(merge).map(({ limit }) => `The loss ends without those, so raise ${limit} first if you need them.`),
-    ...moves.flatMap((move) => [`${moveText(move)}.`, ...moveLines(move).slice(0, -2)]),
-    ...consumerLines(
-      merge.consumers.filter(
-        (one) =>
-          !isMoved(one, merge) && messages + one.twice + Number(one.from === "backup") + Number(moves.length === 0) > 0,
-      ),
-    ),
+    ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(move)]),
+    ...consumerLines(unmoved(merge)),
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
@@ -56,8 +53,8 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   ]);
 }
 
-const isMoved = ({ name }: { readonly name: string }, { moved }: MergePlan): boolean =>
-  moved?.moves.some((move) => move.name === name) === true;
+const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
+  consumers.filter(({ name }) => !moved?.moves.some((move) => move.name === name));
 
 /** The plan of the undo of one consumer. */
 function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | undefined): string {
@@ -65,10 +62,10 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
   if (action === "skip" || !move) {
     return block(
       `The consumer is left as it is: it has missed no message of "${stream}", and repeats none.`,
-      move?.gone ? moveLines(move).slice(-1) : [],
+      move?.gone ? [goneLine(move)] : [],
     );
   }
-  const others = merge.consumers.filter((one) => !isMoved(one, merge) && one.twice > 0);
+  const others = unmoved(merge).filter(({ twice }) => twice > 0);
   const swap = [
     "The server cannot reset this consumer, so it takes a swap, which keeps every message.",
     ...swapLines(merge),
@@ -79,7 +76,9 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
     ...roomLines(plan, merge),
   ];
   return block(`${moveText(move)}:`, [
-    ...moveLines(move),
+    ...deliveryLines(move),
+    skippedLine(move),
+    goneLine(move),
     ...(merge.way === "reset" ? ["The server resets it. Messages and other consumers are not touched."] : swap),
     ...changes.map((change) => `change: ${change}`),
     ...warnings.map((warning) => `warning: ${warning}`),

@@ -15,26 +15,30 @@ export function moveText({ name, from, position, backup, kept, cause }: Consumer
   return `${who} ${next} instead of ${groupDigits(from + 1)}, ${source}`;
 }
 
-/** What a move means for the consumer's application. Pure. */
-export function moveLines(move: ConsumerMove): string[] {
-  const { missed, again, unsure, skipped, gone, isEstimate, isFiltered, cause, kept } = move;
-  const amount = (count: number, isBound = isEstimate): string =>
-    count === 0 ? "no messages" : `${isBound ? "up to " : ""}${countText(count, "message")}`;
-  const when = cause === "time" ? "" : " after that backup";
+const amount = (count: number, isBound: boolean): string => `${isBound ? "up to " : ""}${countText(count, "message")}`;
+
+/** What the consumer gets because of its move. Pure. */
+export function deliveryLines(move: ConsumerMove): string[] {
+  const { missed, again, unsure, isEstimate, kept, because } = move;
+  const repeats = `${capital(amount(again, isEstimate))} that it has had will be delivered again.`;
   return [
-    ...(missed > 0 ? [`It gets ${amount(missed)} that it has missed${sequencesText(move)}.`] : []),
+    ...(missed > 0 ? [`It gets ${amount(missed, isEstimate)} that it has missed${sequencesText(move)}.`] : []),
     ...(kept?.pending.length ? [`They come after newer ones. To keep the order, add ${Flag.keepOrder}.`] : []),
-    ...(again > 0
-      ? [`${capital(amount(again))} that it has had will be delivered again.`, ...reasonLines(move.because)]
-      : []),
-    ...(unsure > 0 ? [`It may get ${amount(unsure, true)} twice, which it may have acknowledged${when}.`] : []),
+    ...(again > 0 ? [repeats, ...reasonLines(because)] : []),
+    ...(unsure > 0 ? [`It may get ${amount(unsure, true)} twice: no backup shows whether it has had them.`] : []),
     ...(again + unsure === 0 ? ["It gets no message again."] : []),
-    skipped > 0 ? `It skips ${amount(skipped)} that it had acknowledged by then.` : "It skips no message.",
-    gone > 0
-      ? `The stream no longer has ${amount(gone, isFiltered)} that it should get.`
-      : "The stream has all messages that it should get.",
   ];
 }
+
+/** Pure. */
+export const skippedLine = ({ skipped, isEstimate }: ConsumerMove): string =>
+  skipped > 0 ? `It skips ${amount(skipped, isEstimate)} that it had acknowledged by then.` : "It skips no message.";
+
+/** Pure. */
+export const goneLine = ({ gone, isFiltered }: ConsumerMove): string =>
+  gone > 0
+    ? `The stream no longer has ${amount(gone, isFiltered)} that it should get.`
+    : "The stream has all messages that it should get.";
 
 function sequencesText({ kept }: ConsumerMove): string {
   const [first, last] = [kept?.pending[0]?.[0], kept?.pending.at(-1)?.[1]];
