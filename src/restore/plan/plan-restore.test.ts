@@ -284,3 +284,13 @@ describe("the plan of a restore", () => {
     assert.equal(plan({ options: { config: tighter } }).expected.atLeast, 0);
   });
 });
+
+it("MG-55: the plan of a work queue says which finished jobs it keeps or hands out again", () => {
+  const queue = { ...config, retention: "workqueue" } as const;
+  const source = { acknowledged: 60 };
+  assert.match(plan({ source, options: { config: queue } }).warnings.join(), /keeps 60 finished jobs.*up to 40 jobs/);
+  assert.deepEqual(plan({ config: queue }).warnings, [
+    "the work queue hands out up to 100 jobs, also those that were finished after the backup",
+  ]);
+  assert.deepEqual(plan({ source }).warnings, []);
+});

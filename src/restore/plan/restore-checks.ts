@@ -4,6 +4,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
 import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
+import { countText } from "../../text/text.ts";
 import { limitRefusals } from "./account-limits.ts";
 import { bytesBeyondMaxBytes, duplicatesUntil, sequencesRestart } from "./choose-route.ts";
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
@@ -116,6 +117,27 @@ const checkNewQueue: RefusalCheck = ({ source, config, target }) => {
   return [];
 };
 
+/**
+ * A work queue removes a job when it is acknowledged. A single server keeps those that were acknowledged under another
+ * retention, while a stream with three replicas drops them (seen on 2.10, 2.12 and 2.15).
+ */
+const checkFinishedJobs: WarningCheck = ({ source, config, target }) => {
+  const finished = source.acknowledged ?? source.facts.acknowledged;
+  if (config.retention !== "workqueue" || source.config.retention === "workqueue" || finished === 0) return [];
+  const jobs = `${source.acknowledged === undefined ? "up to " : ""}${countText(finished, "finished job")}`;
+  return [
+    `the work queue ${target.clustered ? "may keep" : "keeps"} ${jobs}, which a consumer gets if it is created again; ` +
+      `${Flag.firstSeq} leaves the oldest messages out`,
+  ];
+};
+
+/** The plan of a merge says this of each consumer. */
+const checkLaterJobs: WarningCheck = ({ source, config, outcome }) => {
+  const open = source.facts.messages - (source.acknowledged ?? 0);
+  if (config.retention !== "workqueue" || outcome === "merge" || open <= 0) return [];
+  return [`the work queue hands out up to ${countText(open, "job")}, also those that were finished after the backup`];
+};
+
 const checkLimits: RefusalCheck = (one) => {
   const { config, source, target, outcome, existing, route } = one;
   const { facts } = source;
@@ -216,6 +238,8 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     checkDuplicates,
     checkSources,
     checkPending,
+    checkFinishedJobs,
+    checkLaterJobs,
     checkMessageRoute,
     checkLeftovers,
   ],

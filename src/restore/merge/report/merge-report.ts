@@ -119,7 +119,10 @@ function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePla
 }
 
 /** What the plan's fields say, and people have to be told. */
-function generalWarnings({ stream }: RestorePlan, { deletedSingly, found, way }: MergePlan): string[] {
+function generalWarnings(
+  { stream, config }: RestorePlan,
+  { deletedSingly, found, way, otherSettings }: MergePlan,
+): string[] {
   const { messages } = deletedSingly;
   const deleted = `${countText(messages, "message")} (${sequencesText(deletedSingly)}) ${messages === 1 ? "was" : "were"}`;
   const restart = isBucketName(stream)
@@ -128,6 +131,9 @@ function generalWarnings({ stream }: RestorePlan, { deletedSingly, found, way }:
   return [
     ...(messages > 0 ? [`${deleted} deleted one by one or by subject, perhaps on purpose`] : []),
     ...(way === "swap" && found !== "continued" ? [restart] : []),
+    ...(config.retention === "workqueue" && otherSettings.includes("retention")
+      ? ["the backup is not of a work queue, so the finished jobs that it has come back too"]
+      : []),
   ];
 }
 
