@@ -56,7 +56,7 @@ for (const [version, isCluster] of [
       await scene.consume("billing", 3);
       await createConsumer(scene.nc, "PURGED", { durable_name: "late", deliver_policy: "new" });
       const stop = scene.keepPublishing();
-      const result = await scene.undo().finally(() => sleep(30));
+      const result = await scene.undo({ keepOrder: true }).finally(() => sleep(30));
       const acknowledged = await stop();
 
       const { returning, renumbered, consumers } = mergeOf(result);
@@ -74,7 +74,13 @@ for (const [version, isCluster] of [
       ]);
       assert.deepEqual(await scene.consumeAll("late", running.length), running);
       assert.deepEqual(consumers, [
-        { name: "billing", from: "both", gets: 30, twice: 6 },
+        {
+          name: "billing",
+          from: "both",
+          gets: 30,
+          twice: 6,
+          goesBack: { because: "keep-order", repeats: 3, isExact: true },
+        },
         { name: "late", from: "live", gets: 0, twice: 0 },
       ]);
       const held = result.status === "restored" && result.done.safetySnapshot;

@@ -13,7 +13,7 @@ import type { BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import { align } from "./align.ts";
 import type { History } from "./history.ts";
-import { findMerge, mergeHistories } from "./merge-histories.ts";
+import { applyMerge, findMerge, mergeHistories } from "./merge-histories.ts";
 
 interface Modelled {
   readonly sequence: number;
@@ -28,18 +28,18 @@ interface Moment {
   /** The consumer has acknowledged up to this sequence. */
   readonly floor: number;
   /** But not this one. */
-  readonly pending?: number;
+  readonly pending?: number | undefined;
+  /** Its settings. Without them, it has a filter. */
+  readonly config?: object | undefined;
 }
 
-function historyOf({ created, messages, last, floor, pending }: Moment): History {
+function historyOf({ created, messages, last, floor, pending, config = { filter_subject: "s.0" } }: Moment): History {
   const at = { consumer: floor, stream: floor };
   const ackFloor = pending ? { consumer: pending - 1, stream: pending - 1 } : at;
   const waiting = new PendingColumns(pending ? 1 : 0);
   if (pending) waiting.add(pending, pending, 0n);
   const state = { delivered: at, ackFloor, pending: waiting.build(), redelivered: redelivered([]) };
-  const consumers = [
-    { name: "C", config: { durable_name: "C", ack_policy: "explicit", filter_subject: "s.0" }, state },
-  ];
+  const consumers = [{ name: "C", config: { durable_name: "C", ack_policy: "explicit", ...config }, state }];
   const sequences = SequenceRanges.from(messages.map(({ sequence }) => [sequence, sequence]));
   const facts = factsOfSequences(sequences, { last_seq: last }, []);
   const description = {
@@ -99,7 +99,7 @@ const steps = fc.array(
 
 describe("merged histories", () => {
   it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
-    const property = fc.asyncProperty(steps, async (all) => {
+    const property = fc.asyncProperty(steps, fc.boolean(), async (all, keepOrder) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
       let id = 0;
       const acknowledged = new Set<number>();
@@ -132,7 +132,7 @@ describe("merged histories", () => {
         moments.push(now);
       }
       const [first = assert.fail(), ...later] = moments.map(historyOf);
-      const merged = await mergeHistories([first, ...later]);
+      const merged = await mergeHistories([first, ...later], { keepOrder });
       const messages = await messagesIn(merged);
       assert.deepEqual(
         messages.map((one) => one.id),
@@ -150,6 +150,7 @@ describe("merged histories", () => {
       );
       const repeated = messages.filter((one) => one.id % 2 === 0 && acknowledged.has(one.id) && !skipped.includes(one));
       assert.ok(repeated.length <= (merged.past?.get("C")?.twice ?? 0), `${repeated.length} arrive twice`);
+      assert.ok(!keepOrder || pending.length === 0, "it gets messages out of order");
       assert.ok(messages.every((one) => one.id % 2 === 0 || !pending.stream.includes(one.sequence)));
       // A second undo may know only some of the backups that the first one has merged.
       const some = await Array.fromAsync(later, (one) => mergeHistories([first, one]));
@@ -159,11 +160,77 @@ describe("merged histories", () => {
     await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 1_500 : 60 });
   });
 
+  it("MG-51, MG-52, MG-53: let a consumer miss nothing, and repeat what its outcome says", async () => {
+    const cases = fc.record({
+      old: fc.integer({ min: 1, max: 8 }),
+      doneAtBackup: fc.nat(8),
+      isAnew: fc.boolean(),
+      newer: fc.nat(8),
+      doneSince: fc.nat(8),
+      isBusy: fc.boolean(),
+      keepOrder: fc.boolean(),
+      config: fc.constantFrom<Record<string, unknown>>(
+        {},
+        {},
+        { max_deliver: 1 },
+        { max_deliver: 3 },
+        { max_ack_pending: 1 },
+        { ack_policy: "all" },
+      ),
+    });
+    const seen = new Set<string>();
+    const property = fc.asyncProperty(cases, async ({ old, isAnew, newer, keepOrder, config, ...work }) => {
+      const run = (count: number, after: number, id: number): Modelled[] =>
+        Array.from({ length: count }, (_, at) => ({ sequence: after + at + 1, id: id + at + 1 }));
+      const [floor, done, base] = [Math.min(old, work.doneAtBackup), Math.min(newer, work.doneSince), isAnew ? 0 : old];
+      const inFlight = work.isBusy && done < newer ? base + done + 1 : undefined;
+      const backup = historyOf({ created: 1, messages: run(old, 0, 0), last: old, floor, config });
+      const moment = { created: isAnew ? 2 : 1, messages: run(newer, base, old), last: base + newer, config };
+      const live = historyOf({ ...moment, floor: inFlight ?? base + done, pending: inFlight });
+      const merged = applyMerge(await findMerge(backup, live, { keepOrder }), live);
+      const { delivered, pending } = merged.consumers[0]?.state ?? assert.fail();
+      const { goesBack, redelivered: late = 0, twice } = merged.outcomes[0] ?? assert.fail();
+
+      // The server drops a pending message without attempts, or one that an acknowledgement of another covers.
+      const losesPending = config.max_deliver === 1 || config.ack_policy === "all";
+      const lateAcks = isAnew ? run(newer - done, done, 0).map(({ sequence }) => sequence) : [];
+      const arrives = ({ sequence, id }: Modelled): boolean =>
+        sequence > delivered.stream ||
+        (pending.stream.includes(sequence) && (id > old || !(losesPending || lateAcks.includes(sequence))));
+      const messages = await messagesIn(merged);
+      const isDone = ({ id }: Modelled): boolean => id <= floor || (id > old && id <= old + done);
+      assert.deepEqual(
+        messages.filter((one) => !isDone(one) && !arrives(one)),
+        [],
+      );
+      const repeats = messages.filter((one) => isDone(one) && arrives(one)).length;
+      assert.equal(repeats, goesBack?.repeats ?? 0);
+      assert.ok(repeats <= twice);
+      assert.equal(late, pending.stream.filter((sequence) => sequence <= old).length);
+      if (keepOrder || config.max_ack_pending === 1 || done === 0) assert.equal(late, 0);
+      else if (!losesPending && (!isAnew || done === newer)) assert.equal(repeats, 0);
+      seen.add(goesBack?.because ?? (late > 0 ? "redelivered" : "free"));
+    });
+    await fc.assert(property, { seed: 81, numRuns: process.env.RELIGHT_LONG ? 3_000 : 300 });
+    assert.equal(seen.size, 7, [...seen].join());
+  });
+
+  it("MG-53: remember the jobs in flight when another stream takes the name during the swap", async () => {
+    const streamOf = (created: number, last: number, floor: number): History => {
+      const messages = Array.from({ length: last }, (_, at) => ({ sequence: at + 1, id: 10 * created + at }));
+      return historyOf({ created, messages, last, floor, config: {} });
+    };
+    const reasonAfter = async (floor: number): Promise<unknown> =>
+      (await mergeHistories([streamOf(1, 5, 0), streamOf(2, 2, floor), streamOf(3, 1, 1)])).past?.get("C")?.goesBack
+        ?.because;
+    assert.deepEqual([await reasonAfter(0), await reasonAfter(2)], ["late-acks", undefined]);
+  });
+
   it("MG-04: count the repeats that the merge of earlier backups has caused", async () => {
     const messages = Array.from({ length: 20 }, (_, at) => ({ sequence: at + 1, id: at + 1 }));
     const before = historyOf({ created: 1, messages, last: 20, floor: 20, pending: 2 });
     const after = historyOf({ created: 2, messages: [{ sequence: 1, id: 21 }], last: 1, floor: 1 });
-    const { past, consumers } = await mergeHistories([before, after, after]);
+    const { past, consumers } = await mergeHistories([before, after, after], { keepOrder: true });
     assert.equal(consumers[0]?.state?.delivered.stream, 1);
     assert.ok((past?.get("C")?.twice ?? 0) >= 9, "it has had 4, 6 and so on up to 20");
   });

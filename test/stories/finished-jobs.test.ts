@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
+import { RepositoryJournal } from "../../src/restore/journal/repository-journal.ts";
+import { mergePlanText, mergeResultText } from "../../src/restore/merge/report/merge-report.ts";
+import { blockPublishers } from "../../src/restore/swap/block-publishers.ts";
+import { fetchMessages } from "../support/pull.ts";
+import { RepositoryStory } from "../support/repository-story.ts";
+import { createConsumer, purgeStream } from "../support/stream-setup.ts";
+import { mergeOf, UndoScene } from "../support/undo-scene.ts";
+
+describe("an undo and the jobs that were finished since the accident", () => {
+  let story: RepositoryStory;
+  before(async () => {
+    story = await RepositoryStory.start("2.15");
+  });
+  after(() => story[Symbol.asyncDispose]());
+
+  const sceneOf = async (name: string): Promise<UndoScene> =>
+    await new UndoScene(name, story.server.session, await story.init(new DiskStore(story.server.path(name)))).create();
+
+  it("MG-51, MG-53: runs none again, unless a late acknowledgement could cost a job, and says so", async () => {
+    const scene = await sceneOf("JOBS");
+    const addWorkers = async (): Promise<void> => {
+      for (const durable_name of ["idle", "busy"])
+        await createConsumer(scene.nc, "JOBS", { durable_name, max_deliver: 3, ack_wait: 30 * 86_400e9 });
+    };
+    await addWorkers();
+    const old = await scene.publish(6);
+    await scene.backUp();
+    await scene.createAgain();
+    await addWorkers();
+    const newer = await scene.publish(3);
+    for (const name of ["idle", "busy"]) await scene.consume(name, 3);
+    const { plan } = await scene.undo({ dryRun: true });
+    const planned = mergePlanText(plan ?? assert.fail(), plan?.merge ?? assert.fail());
+    assert.match(planned, /old messages come after newer ones.*--keep-order/s);
+    assert.doesNotMatch(planned, /will be delivered again/);
+
+    const last = await scene.publish(1);
+    await scene.consume("idle", 1);
+    const inFlight = await fetchMessages(scene.nc, "JOBS", "busy", 1);
+    const result = await scene.undo();
+    for (const { reply } of inFlight) scene.nc.publish(reply, "+ACK");
+    const said = mergeResultText(result.status === "restored" ? result.done : assert.fail(), mergeOf(result), true);
+    assert.match(said, /"busy" goes back, so 3 messages will be delivered again.*"idle" gets 6 old messages after/s);
+    assert.deepEqual(await scene.consumeAll("idle", 6), old);
+    assert.deepEqual(await scene.consumeAll("busy", 10), [...old, ...newer, ...last]);
+  });
+
+  it("MG-54: keeps the order in the run that finishes a killed one", async () => {
+    const scene = await sceneOf("TABLE");
+    await createConsumer(scene.nc, "TABLE", { durable_name: "view" });
+    const old = await scene.publish(4);
+    await scene.backUp();
+    await purgeStream(scene.nc, "TABLE");
+    const newer = await scene.publish(2);
+    await scene.consume("view", 2);
+    // A killed merge leaves its note and the blocked stream.
+    const info = await scene.session.api.streamInfo("TABLE");
+    const journal = await RepositoryJournal.open(scene.repository, scene.session);
+    await journal.begin([{ config: info.config, backups: [], keepOrder: true }]);
+    await blockPublishers({}, scene.session, info);
+    assert.equal(mergeOf(await scene.mergeLatest()).consumers[0]?.goesBack?.because, "keep-order");
+    assert.deepEqual(await scene.consumeAll("view", 6), [...old, ...newer]);
+  });
+});
