@@ -57,7 +57,7 @@ function planLines(one: MergedConsumer): string[] {
       head,
       ...goBackLines("It", goesBack),
       ...(doubts > 0 ? [`It may get up to ${countText(doubts, "other message")} twice.`] : []),
-      ...(mayBeReordered(one) ? ["If it catches up first, it stays, and old messages come after newer ones."] : []),
+      ...(mayBeReordered(one) ? ["If it catches up before the swap, old messages come after newer ones instead."] : []),
     ];
   }
   return [
