@@ -54,6 +54,11 @@ export function roomRefusals(checked: Pick<CheckedWrites, "kind" | "info" | "wri
   return [{ code: "no-room", text, hint: `Raise the limit, or select less with ${Flag.key}.` }];
 }
 
+/** Each of these files builds on the one before it, and Litestream does not look for a gap. */
+const litestreamFile = /(?:^|\/)ltx\/\d+\/[\da-f]+-[\da-f]+\.ltx$/;
+const litestreamWarning =
+  "Litestream cannot restore past a file that no backup has. Afterwards, stop it and have it write a full copy: litestream replicate -once -force-snapshot";
+
 /** What a person should know before the writes. Pure. */
 export function keysWarnings(checked: CheckedWrites): readonly string[] {
   const { kind, info, writes } = checked;
@@ -67,6 +72,7 @@ export function keysWarnings(checked: CheckedWrites): readonly string[] {
     !config.allow_msg_ttl &&
       values.some(({ ttl }) => ttl !== undefined) &&
       "some keys had a TTL, and come back without it, because the bucket allows none now",
+    kind === "objects" && values.some(({ name }) => litestreamFile.test(name)) && litestreamWarning,
     writes.length > 0 && sources && `the bucket copies from ${sources}; nothing is changed there`,
   ].filter((text) => typeof text === "string" && text !== "") as readonly string[];
 }
