@@ -112,7 +112,7 @@ export class RepositorySource implements BackupSource {
       storedBytes: reader.storedBytes,
       lastBefore: lastBeforeIn(reader, live),
       warnings: restoreWarnings(this.state, reader),
-      inexact: [...consumersOfMoment(this.state, reader), ...rolledBack(reader)],
+      inexact: [...consumersOfMoment(this.state, reader), ...rolledBack(reader), ...skipping(reader)],
     };
   }
 
@@ -201,6 +201,16 @@ const rolledBack = ({ record }: StreamReader): readonly ConsumerOutcome[] =>
   record.consumers
     .filter(({ exactState }) => exactState === undefined)
     .flatMap((one) => rolledBackNotes([one]).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
+
+/** Consumers that had skipped messages, because they were ahead of the stream. A restore does not put them back. */
+const skipping = ({ record: { former = [] } }: StreamReader): readonly ConsumerOutcome[] =>
+  former
+    .filter(({ cause }) => cause === "ahead")
+    .map(({ name, position }) => ({
+      name,
+      outcome: "ahead",
+      text: `consumer "${name}" was ahead of its stream, and may have skipped messages after sequence ${position}`,
+    }));
 
 export interface StreamSource extends MessageSource {
   /** How the messages may differ from those that the stream had at that moment. */

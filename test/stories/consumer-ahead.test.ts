@@ -45,6 +45,7 @@ for (const version of testedCases(["2.12"], "2.10")) {
       const scene = await afterPowerCut(story, 30);
       await scene.send(4);
       assert.match((await scene.relight(16, "backup")).stdout, /"ship" is ahead[\s\S]*relight undo '\$G\/ORDERS'/);
+      await scene.relight(0, "drill", "restore", "latest");
       await scene.send(9);
       assert.deepEqual(await scene.consumeAll("ship", 3), scene.sent.slice(40));
       assert.match((await scene.relight(16, "backup")).stdout, /"ship" was ahead of the stream, and has skipped/);

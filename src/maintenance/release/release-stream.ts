@@ -1,3 +1,4 @@
+import { isAhead } from "../../backup/loss/former-consumers.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
@@ -11,6 +12,7 @@ import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { isNamed as hasName } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
@@ -29,7 +31,7 @@ export interface ReleasePlan {
   readonly isGone: boolean;
   /** The backups that are kept until they are released, newest first. */
   readonly kept: readonly KeptStream[];
-  /** The consumers that have skipped messages, because they were ahead of the stream. */
+  /** The consumers that have skipped messages, because they were ahead of the stream until publishers passed them. */
   readonly skipping?: readonly string[] | undefined;
 }
 
@@ -91,14 +93,18 @@ async function planOf(repository: Repository, entry: StreamEntry, isNamed: boole
       messages: entry.messages,
       reason: "a restore has brought back only a part of it",
     });
-  const { before, former = [] } = await repository.readRecord(entry.record);
-  for (const earlier of before) {
+  const record = await repository.readRecord(entry.record);
+  for (const earlier of record.before) {
     const { takenAt, live } = await repository.readRecord(earlier.record);
     kept.push({ takenAt, messages: live.count, reason: earlier.reason });
   }
-  const skipping = former.filter(({ cause }) => cause === "ahead").map(({ name }) => name);
+  const skipping = (record.former ?? []).filter((one) => hasSkipped(one, record)).map(({ name }) => name);
   return { entry, isGone, kept, ...(skipping.length > 0 && { skipping: [...new Set(skipping)] }) };
 }
+
+/** One that is still ahead goes on skipping, so its position has to stay. */
+const hasSkipped = ({ name, cause }: FormerConsumer, { consumers, state }: StreamRecord): boolean =>
+  cause === "ahead" && !consumers.some((one) => one.name === name && isAhead(one, state.last_seq));
 
 /** Until the next backup, only the record of that restore shows the loss. */
 async function isPartlyRestored(repository: Repository, entry: StreamEntry): Promise<boolean> {
@@ -146,7 +152,7 @@ export async function releaseStreams(
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
   const known = await repository.readRecord(entry.record);
-  const former = known.former?.filter(({ cause }) => cause !== "ahead");
+  const former = known.former?.filter((one) => !hasSkipped(one, known));
   const { record, packs } = await storeRecord(run, { ...known, before: [], former });
   return { ...entry, beforeLosses: undefined, record, packs };
 }

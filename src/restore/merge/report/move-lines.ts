@@ -45,7 +45,7 @@ function sequencesText({ kept }: ConsumerMove): string {
   if (first === undefined || last === undefined) return "";
   return first === last
     ? ` (sequence ${groupDigits(first)})`
-    : ` (from sequences ${groupDigits(first)} to ${groupDigits(last)})`;
+    : ` (sequences ${groupDigits(first)} to ${groupDigits(last)})`;
 }
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

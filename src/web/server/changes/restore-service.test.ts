@@ -8,7 +8,7 @@ import { PageClient } from "../../../../test/support/page-client.ts";
 import { publishAll } from "../../../../test/support/publish.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
-import { createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
+import { createConsumer, createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { guardedStore, readOnlyStore } from "../../../repository/store/guarded-store.ts";
 import type {
@@ -90,6 +90,28 @@ describe("a restore on the page", () => {
       ]);
     });
     assert.deepEqual(readdirSync(server.path("state/relight/owed")), []);
+  });
+
+  it("lists a deleted consumer without an alarm, and puts it back", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { server } = story;
+    process.env.XDG_STATE_HOME = server.path("state");
+    const scene = await new UndoScene("ORDERS", server.session, story.repository).create();
+    await createConsumer(server.nc, "ORDERS", { durable_name: "ship" });
+    const texts = await scene.publish(10);
+    await scene.consume("ship", 6);
+    await story.backUp();
+    await server.session.api.request("CONSUMER.DELETE.ORDERS.ship");
+    await story.backUp();
+    await using page = await PageClient.ofStory(story, ["restore"]);
+    const listed = async (): Promise<string[]> =>
+      (await page.get<StreamDocument>("/api/streams/%24G/ORDERS")).lostConsumers.map(({ name }) => name);
+    assert.deepEqual([await listed(), (await page.get<OverviewDocument>("/api/overview")).alarms], [["ship"], []]);
+    const request = { account: "$G", stream: "ORDERS", consumer: "ship" };
+    const { plan, command } = await page.post<RestorePlanDocument>("/api/undo/plan", request);
+    assert.equal(command, `relight undo '$G/ORDERS' --consumer ship -r ${story.store.address}`);
+    await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm: "ORDERS" }));
+    assert.deepEqual([await scene.consumeAll("ship", 4), await listed()], [texts.slice(6), []]);
   });
 
   it("undoes a loss, which ends its alarm and is in the timeline, and merges", async () => {

@@ -33,7 +33,7 @@ export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
         </p>
       ))}
       <p class="soft">
-        {consumers.length === 0 ? "The last backup has no consumers." : "As the last backup has them."}
+        {consumers.length === 0 ? "The last backup has no consumers." : "The last backup has these consumers."}
       </p>
       {consumers.length > 0 && (
         <table class="consumers">
