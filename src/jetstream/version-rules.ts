@@ -83,6 +83,8 @@ export interface VersionRules {
    * it would remove by itself makes it refuse the change (2.10 to 2.12.11, and 2.14.0 to 2.14.2).
    */
   readonly takesNoLimitForZero: boolean;
+  /** MQTT clears a retained message by storing an empty one, and deleting that (2.12.8; not 2.11.11). */
+  readonly storesClearedRetained: boolean;
 }
 
 export function versionRules(version: ServerVersion): VersionRules {
@@ -117,6 +119,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     scaleUpStopsCopies: isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 15, 3),
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),
+    storesClearedRetained: isAtLeast(version, 2, 12, 8),
     namesUsers: isAtLeast(version, 2, 10),
     takesNoLimitForZero:
       isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 14, 3) && !(version.minor === 12 && version.patch >= 12),

@@ -70,3 +70,31 @@ describe("the comparison of two states of a stream", () => {
     assert.equal(lossOf(81, {}, { wereConsumed: () => true }), "messages-lost");
   });
 });
+
+describe("the streams of MQTT", () => {
+  /** The stream had the messages 1 to 100. It has lost the first `gone`, and `added` came and went. */
+  function mqttLoss(name: string, gone: number, { added = 0, serverVersion = "2.15.1", evenSmall = false } = {}) {
+    const config = { name, max_msgs_per_subject: 1 };
+    const state = { messages: 100, num_subjects: 100, first_seq: 1, last_seq: 100, first_ts: at(1), last_ts: at(2) };
+    const live = SequenceRanges.from([[1, 100]]);
+    const record = { stream: name, config, state, live, through: 100, segments: [], serverVersion };
+    const left = { messages: 100 - gone, num_subjects: 100 - gone, first_seq: gone + 1, last_seq: 100 + added };
+    const stream = { info: { config, state: { ...state, ...left } } as StreamInfo, live: live.above(gone) };
+    const messages = { stream, times: { now: () => at(3) }, evenSmall };
+    return compareStates({ record: record as unknown as StreamRecord }, { messages });
+  }
+
+  it("MQ-1: lose nothing when clients leave, also all of them", () => {
+    for (const name of ["$MQTT_sess", "$MQTT_qos2in", "$MQTT_out"])
+      for (const gone of [1, 20, 100]) assert.equal(mqttLoss(name, gone, { evenSmall: true }), undefined);
+    assert.equal(mqttLoss("$MQTT_sess_copy", 20), "messages-lost");
+  });
+
+  it("MQ-2: lose retained messages only if no client can have cleared them", () => {
+    assert.equal(mqttLoss("$MQTT_rmsgs", 100), "messages-lost");
+    assert.equal(mqttLoss("$MQTT_rmsgs", 100, { added: 100, evenSmall: true }), undefined);
+    assert.equal(mqttLoss("$MQTT_rmsgs", 100, { serverVersion: "2.11.11", evenSmall: true }), undefined);
+    assert.equal(mqttLoss("$MQTT_rmsgs", 3), undefined);
+    assert.equal(mqttLoss("$MQTT_rmsgs", 3, { evenSmall: true }), "messages-lost");
+  });
+});

@@ -1,8 +1,10 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isMqttStream, MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { oldest } from "../../source/apply-limits.ts";
 import { evicted, type RunClock } from "./evicted.ts";
+import { lacksRetained } from "./lacks-retained.ts";
 import { notReplaced, type Shortfall } from "./not-replaced.ts";
 import { type CurrentStream, changeOf } from "./stream-change.ts";
 
@@ -29,6 +31,9 @@ export function lacksMessages(known: StreamRecord, { stream, times, evenSmall, w
   const byConsumers = isQueue(config) ? wereConsumed : undefined;
   if (!byConsumers && [config, known.config].some(leavesNoTrace)) return false;
   const change = changeOf(known, stream);
+  if (config.name === MqttStream.retained) return lacksRetained(change, evenSmall);
+  // The server deletes their entries when clients leave or finish an exchange, which looks like a purge.
+  if (isMqttStream(config.name) && config.name !== MqttStream.messages) return false;
   const { gone, live, unseen } = change;
   const byLimits = evicted(change, times);
   if (byLimits === gone.count) return false;
