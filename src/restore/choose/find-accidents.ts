@@ -74,8 +74,8 @@ export class Accidents {
     return new Accidents(repository, session, restores, reports);
   }
 
-  /** The accidents of all streams, each stream's last one first, and those of their consumers. */
-  async all(): Promise<{
+  /** The accidents of all streams that are meant, each stream's last one first, and those of their consumers. */
+  async all(isMeant: (stream: string) => boolean = () => true): Promise<{
     readonly streams: readonly FoundAccident[];
     readonly consumers: readonly ConsumerAccident[];
   }> {
@@ -86,7 +86,9 @@ export class Accidents {
       api.streams(),
     ]);
     const infos = new Map(streams.map((info) => [info.config.name, info]));
-    const own = [...entries.values()].filter((one) => one.account === account && !missing.includes(one.stream));
+    const own = [...entries.values()].filter(
+      (one) => one.account === account && isMeant(one.stream) && !missing.includes(one.stream),
+    );
     const followed = await followedBeforeLosses(this.#search.repository, own);
     const found = readAhead(own, 8, async (entry) => {
       const info = infos.get(entry.stream);
