@@ -11,6 +11,8 @@ import { PendingRestores } from "./journal/pending/pending-restores.ts";
 import { readKnownBackups } from "./losses/find-losses.ts";
 import { LossCheck } from "./losses/loss-check.ts";
 import { planMerges } from "./merge/plan-merges.ts";
+import { settleMqtt } from "./mqtt/settle-mqtt.ts";
+import { withMqttCheck } from "./mqtt/with-mqtt-check.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import { attachLeftSources } from "./send/copies/continue-copies.ts";
 
@@ -41,8 +43,9 @@ export async function restoreStreams(session: Session, given: RestoreStreamsOpti
   // Before the streams are looked at: against a later backup, they would seem to have gone back.
   const backups = choices.dryRun ? undefined : await readKnownBackups(job, sources);
   const seen = shared.target ?? (await observeTarget(session));
-  const ground = { sources, pending, target: choices.dryRun ? seen : await attachLeftSources(session.api, seen) };
-  job.review = backups && new LossCheck(job, backups, ground.target);
+  const target = choices.dryRun ? seen : await attachLeftSources(session.api, seen);
+  job.review = backups && new LossCheck(job, backups, target);
+  const ground = { sources: await settleMqtt(job, { sources, pending, target }), pending, target };
 
   const works =
     choices.ifExists === "merge"
@@ -50,7 +53,7 @@ export async function restoreStreams(session: Session, given: RestoreStreamsOpti
       : [await planRestores(job, { ...ground, target: await findLeftovers(job, ground, names) })];
   const asked = works.flatMap((work) => work.asked);
   if (asked.length > 0 && agree && !(await agree(asked))) throw new RelightError("CANCELLED", "nothing was changed");
-  for (const work of works) await job.run(work);
+  for (const work of works) await job.run(withMqttCheck(job, target.clustered, work));
   return job.reportedResults;
 }
 

@@ -2,6 +2,7 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isMqttStream, MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
 import { notesWithFaults } from "./fault.ts";
 import { type LiveContent, sequencesOf } from "./live-content.ts";
@@ -24,6 +25,8 @@ export interface LiveSurroundings {
   /** The names of the consumers that have workers. A swap keeps those from expiring. */
   readonly inUse?: readonly string[] | undefined;
 }
+
+const mqttRestart = "MQTT needs a restart of its servers after the replacement; keep the devices away until then";
 
 /** Adds what becomes of the live messages and of the copies. `content`: what the backup gives the stream. Pure. */
 export function withSurroundings(
@@ -57,7 +60,9 @@ export function withSurroundings(
     warnings: [
       ...plan.warnings,
       ...(leaving ? leavingWarnings(leaving, stream) : []),
-      ...(live.workers ?? []),
+      // The readers of MQTT's streams are the servers themselves.
+      ...(isMqttStream(stream) ? [] : (live.workers ?? [])),
+      ...(action === "replace" && stream === MqttStream.sessions ? [mqttRestart] : []),
       ...(isReadAhead ? [restart] : []),
       ...copies.map((copy) => copyText(copy, stream, last)),
       ...notesWithFaults({

@@ -1,5 +1,6 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import type { LiveContent } from "./live-content.ts";
 import type { Leaving } from "./restore-plan.ts";
@@ -30,8 +31,9 @@ export function planLeaving(
 /** Nothing if no message leaves. `stream`: its name. Pure. */
 export function leavingWarnings({ messages, notBackedUp, keys }: Leaving, stream: string): string[] {
   if (messages === 0) return [];
+  const remedy = isMqttStream(stream) ? "the safety backup keeps them" : `${Flag.ifExists} merge keeps them`;
   const backups = (count: number): string =>
-    `${count === 0 ? "a backup has them all" : `the newest backup lacks ${groupDigits(count)} of them`}; ${Flag.ifExists} merge keeps them`;
+    `${count === 0 ? "a backup has them all" : `the newest backup lacks ${groupDigits(count)} of them`}; ${remedy}`;
   const leave = `${countText(messages, "live message")} ${messages === 1 ? "leaves" : "leave"} the stream`;
   if (!keys || keys.leaving === 0) return [`${leave}, and ${backups(notBackedUp)}`];
   const names = keys.leaving > 5 ? `${shortNameList(keys.names.slice(0, 5))} and others` : shortNameList(keys.names);

@@ -1,0 +1,69 @@
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { captureStream } from "../../jetstream/capture/capture-stream.ts";
+import { passingTo } from "../../jetstream/capture/passing-to.ts";
+import { MqttStream } from "../../jetstream/mqtt-streams.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Context } from "../../system/context.ts";
+import { countText, nameList, shortNameList } from "../../text/text.ts";
+import type { Findings } from "../plan/fault.ts";
+
+/** A message of `$MQTT_sess`. */
+export interface SessionRecord {
+  readonly id?: string;
+  readonly clean?: boolean;
+  /** Its consumers on `$MQTT_msgs`, by subscription. */
+  readonly cons?: Readonly<Record<string, { readonly durable_name?: string } | null>>;
+}
+
+type Consumer = Pick<ConsumerInfo, "name"> & Partial<Pick<ConsumerInfo, "config">>;
+
+/**
+ * A backup reads sessions and consumers at different moments, and the server repairs neither a session without its
+ * consumer nor a consumer without its session. Pure.
+ */
+export function judgeSessions(sessions: readonly SessionRecord[], consumers: readonly Consumer[]): Findings {
+  const namesIn = ({ cons = {} }: SessionRecord): string[] =>
+    Object.values(cons).flatMap((one) => one?.durable_name ?? []);
+  const there = new Set(consumers.map(({ name }) => name));
+  const owners = new Map(sessions.flatMap((session) => namesIn(session).map((name) => [name, session])));
+  const deaf = sessions.filter((one) => !one.clean && namesIn(one).some((name) => !there.has(name)));
+  const lasting = consumers.flatMap(({ name, config }) =>
+    String(config?.deliver_subject).startsWith("$MQTT.sub.") && !config?.inactive_threshold ? name : [],
+  );
+  const orphans = lasting.filter((name) => !owners.has(name));
+  const ofClean = lasting.filter((name) => owners.get(name)?.clean);
+  const remove = (name: string | undefined): string => shellCommand`nats consumer rm ${MqttStream.messages} ${name}`;
+  const deafFault = {
+    text: `these MQTT clients get no messages for a subscription whose consumer is not in the backup: ${nameList(deaf.map(({ id }) => `"${id}"`))}`,
+    hint: "Have each of them unsubscribe and subscribe again, or connect once with a clean session.",
+  };
+  const orphanFault = {
+    text: `these consumers belong to no MQTT session, and make ${MqttStream.messages} grow: ${nameList(orphans)}`,
+    hint: `Delete each of them, like this: ${remove(orphans[0])}`,
+  };
+  const cleanNote =
+    `clean MQTT sessions have left ${countText(ofClean.length, "consumer")} (${shortNameList(ofClean)}). ` +
+    `Each keeps messages until its client connects with the same ID. If that never happens: ${remove(ofClean[0])}`;
+  return {
+    faults: [...(deaf.length > 0 ? [deafFault] : []), ...(orphans.length > 0 ? [orphanFault] : [])],
+    notes: ofClean.length > 0 ? [cleanNote] : [],
+  };
+}
+
+/** Reads the sessions and the consumers from the server. It finds nothing until both streams are back. Never throws. */
+export async function checkSessions({ signal }: Context, { api, dedicate }: Session): Promise<Partial<Findings>> {
+  try {
+    const info = await api.findStream(MqttStream.sessions);
+    if (!info || !(await api.findStream(MqttStream.messages))) return {};
+    const sessions: SessionRecord[] = [];
+    const decoder = new TextDecoder();
+    const reading = passingTo(({ payload }) => sessions.push(JSON.parse(decoder.decode(payload))), info, dedicate);
+    if (info.state.messages > 0)
+      await captureStream(api, info, { ...reading, signal, inboxPrefix: api.inboxPrefix, sparesConsumer: true });
+    const { consumers, missing } = await api.consumers(MqttStream.messages);
+    return judgeSessions(sessions, [...consumers, ...missing.map((name) => ({ name }))]);
+  } catch {
+    return { notes: ["it is unknown whether each MQTT session has its consumers: they cannot be read"] };
+  }
+}

@@ -1,0 +1,62 @@
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { newestEntries } from "../../repository/log/latest-followed.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { newestTime } from "../../time/newest-time.ts";
+import { Accidents } from "../choose/find-accidents.ts";
+import type { RestoreJob } from "../job/restore-job.ts";
+import { LossTimes } from "../losses/loss-times.ts";
+
+/** The last loss of one of MQTT's streams. Times are RFC 3339. */
+export interface MqttLoss {
+  readonly stream: string;
+  /** A killed merge has left the stream blocked or missing. */
+  readonly isUnfinished: boolean;
+  /** When a backup last saw the stream without the loss. */
+  readonly notBefore: string;
+  /** When a backup had seen the loss. Undefined: none has. */
+  readonly seenAt?: string | undefined;
+}
+
+/** The losses that `relight undo` lists. Throws the errors of repository and API. */
+export async function findMqttLosses({ log, session }: RestoreJob): Promise<readonly MqttLoss[]> {
+  const repository = log.ownRepository;
+  if (!repository) return [];
+  const found = await (await Accidents.open(repository, session)).all(isMqttStream);
+  const entries = await newestEntries(repository);
+  const times = new LossTimes(repository);
+  const lastOnes = found.filter(({ stream }, at) => stream !== found[at - 1]?.stream);
+  return await Array.fromAsync(lastOnes, async ({ account, stream, kind, backup, states }) => {
+    const last = entries.get(keyOf({ account, stream })) as StreamEntry;
+    const seen =
+      backup >= last.takenAt
+        ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
+        : await times.around(last, states[0]?.entry.takenAt ?? backup);
+    return { stream, isUnfinished: kind === "unfinished", ...seen, notBefore: newestTime([backup, seen.notBefore]) };
+  });
+}
+
+/** The last time at which a backup saw one of the streams, before any of them had its loss. Pure. */
+export function timeBeforeLosses(losses: readonly MqttLoss[]): string | undefined {
+  const isEarly = (time: string): boolean => losses.every(({ seenAt }) => seenAt === undefined || time < seenAt);
+  return losses
+    .flatMap(({ notBefore }) => (isEarly(notBefore) ? notBefore : []))
+    .sort()
+    .at(-1);
+}
+
+/**
+ * What to type for the state at `time`. A run reads the streams one after the other, so the time of one stream's backup
+ * would select an older backup of the next. Such a time is replaced by its snapshot. Throws the store's errors.
+ */
+export async function wholeBackupAt(repository: Repository, entry: StreamEntry, time: string): Promise<string> {
+  const names = await repository.snapshots();
+  const name = names.find((one) => one.time.toISOString() >= time && isInShard(entry, one.shard));
+  const streams = (name && (await readUndamaged(repository, name))?.streams) ?? [];
+  const own = streams.filter(({ account, stream }) => account === entry.account && isMqttStream(stream));
+  if (!name || !own.some(({ takenAt, vanishedAt }) => takenAt === time && vanishedAt === null)) return time;
+  // Other shards have the other streams.
+  return name.shard ? name.time.toISOString() : name.id;
+}

@@ -1,0 +1,46 @@
+import { shellCommand } from "../../hints/shell-command.ts";
+import { mqttPattern } from "../../jetstream/mqtt-streams.ts";
+import type { Fault } from "../plan/fault.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
+import type { MqttDecision } from "./decide-mqtt.ts";
+
+/** Where the streams are restored from: a snapshot or a time of a repository, or a directory for each. */
+export type MqttBackup =
+  | { readonly moment: string; readonly account: string | undefined }
+  | { readonly directories: readonly string[] };
+
+const reasons = {
+  merge: "the streams of MQTT cannot be merged: devices would not get their queued messages",
+  part: "MQTT is in use, so its streams can only be restored together",
+} as const;
+
+/** Only the last of several streams gets the steps. Pure. */
+export function mqttRefusal(reason: NonNullable<MqttDecision["refusal"]>, backup: MqttBackup | undefined): Refusal {
+  return { code: "mqtt", text: reasons[reason], hint: backup ? steps(backup) : "See the last of them." };
+}
+
+function steps(backup: MqttBackup): string {
+  const commands =
+    "moment" in backup
+      ? [
+          shellCommand`relight restore ${backup.moment} ${backup.account ? `${backup.account}/${mqttPattern}` : mqttPattern} --if-exists replace`,
+        ]
+      : backup.directories.map((directory) => shellCommand`relight stream restore ${directory} --if-exists replace`);
+  return [
+    "Replace all of them. That gives up the sessions and messages since that backup, which a safety backup keeps.",
+    '1. Keep the devices away: restart every server that has an "mqtt" block without that block.',
+    `2. Replace ${"moment" in backup ? "the streams" : `each ${mqttPattern} stream from its directory`}:`,
+    ...commands.map((command) => `   ${command}`),
+    "3. Restart those servers with the block.",
+  ].join("\n         ");
+}
+
+/** `isClustered`: the account's streams are in a cluster. Pure. */
+export const restartFault = (isClustered: boolean): Fault => ({
+  text: `MQTT does not work until ${isClustered ? "its servers have" : "the server has"} been restarted: a server keeps sessions and retained messages in memory`,
+  hint:
+    (isClustered
+      ? "Restart every server that accepts MQTT clients. One at a time is enough, if no device can reach a server before its restart."
+      : "Restart the server.") +
+    " A device that connects or disconnects before that can damage the restored sessions. If one has, keep the devices away, and replace the streams again.",
+});
