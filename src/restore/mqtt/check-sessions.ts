@@ -1,20 +1,11 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import { captureStream } from "../../jetstream/capture/capture-stream.ts";
-import { passingTo } from "../../jetstream/capture/passing-to.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context } from "../../system/context.ts";
 import { countText, nameList, shortNameList } from "../../text/text.ts";
 import type { Findings } from "../plan/fault.ts";
-
-/** A message of `$MQTT_sess`. */
-export interface SessionRecord {
-  readonly id?: string;
-  readonly clean?: boolean;
-  /** Its consumers on `$MQTT_msgs`, by subscription. */
-  readonly cons?: Readonly<Record<string, { readonly durable_name?: string } | null>>;
-}
+import { readSessions, type SessionRecord } from "./read-sessions.ts";
 
 type Consumer = Pick<ConsumerInfo, "name"> & Partial<Pick<ConsumerInfo, "config">>;
 
@@ -51,16 +42,12 @@ export function judgeSessions(sessions: readonly SessionRecord[], consumers: rea
   };
 }
 
-/** Reads the sessions and the consumers from the server. It finds nothing until both streams are back. Never throws. */
-export async function checkSessions({ signal }: Context, { api, dedicate }: Session): Promise<Partial<Findings>> {
+/** It finds nothing until both streams are back. Never throws. */
+export async function checkSessions(context: Context, session: Session): Promise<Partial<Findings>> {
+  const { api } = session;
   try {
-    const info = await api.findStream(MqttStream.sessions);
-    if (!info || !(await api.findStream(MqttStream.messages))) return {};
-    const sessions: SessionRecord[] = [];
-    const decoder = new TextDecoder();
-    const reading = passingTo(({ payload }) => sessions.push(JSON.parse(decoder.decode(payload))), info, dedicate);
-    if (info.state.messages > 0)
-      await captureStream(api, info, { ...reading, signal, inboxPrefix: api.inboxPrefix, sparesConsumer: true });
+    const sessions = await readSessions(context, session);
+    if (!sessions || !(await api.findStream(MqttStream.messages))) return {};
     const { consumers, missing } = await api.consumers(MqttStream.messages);
     return judgeSessions(sessions, [...consumers, ...missing.map((name) => ({ name }))]);
   } catch {

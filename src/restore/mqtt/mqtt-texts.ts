@@ -12,11 +12,16 @@ export type MqttBackup =
 const reasons = {
   merge: "the streams of MQTT cannot be merged: devices would not get their queued messages",
   part: "MQTT is in use, so its streams can only be restored together",
+  connected: "MQTT clients are connected, and the server would delete restored sessions when they leave",
 } as const;
 
 /** Only the last of several streams gets the steps. Pure. */
 export function mqttRefusal(reason: NonNullable<MqttDecision["refusal"]>, backup: MqttBackup | undefined): Refusal {
-  return { code: "mqtt", text: reasons[reason], hint: backup ? steps(backup) : "See the last of them." };
+  return {
+    code: "mqtt",
+    text: reasons[reason],
+    hint: backup ? steps(backup) : "The steps for all streams of MQTT follow.",
+  };
 }
 
 function steps(backup: MqttBackup): string {
@@ -42,5 +47,8 @@ export const restartFault = (isClustered: boolean): Fault => ({
     (isClustered
       ? "Restart every server that accepts MQTT clients. One at a time is enough, if no device can reach a server before its restart."
       : "Restart the server.") +
-    " A device that connects or disconnects before that can damage the restored sessions. If one has, keep the devices away, and replace the streams again.",
+    " A device that is connected before then can damage the restored sessions. If one was, keep the devices away, and replace the streams again.",
 });
+
+/** Streams that were deleted from a running server leave no sign of that. */
+export const restartNote = "if a server has had an MQTT client since it started, restart that server";

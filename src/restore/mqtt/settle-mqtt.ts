@@ -9,6 +9,7 @@ import { decideMqtt } from "./decide-mqtt.ts";
 import { isMqttInUse } from "./mqtt-in-use.ts";
 import { findMqttLosses, timeBeforeLosses, wholeBackupAt } from "./mqtt-losses.ts";
 import { type MqttBackup, mqttRefusal } from "./mqtt-texts.ts";
+import { readSessions } from "./read-sessions.ts";
 
 /**
  * Gives their results to the streams of MQTT that the job must refuse or leave alone. Returns the sources of all other
@@ -36,8 +37,11 @@ export async function settleMqtt(job: RestoreJob, ground: Ground): Promise<reado
     ...losses.flatMap(({ stream, isUnfinished }) => (isUnfinished ? stream : [])),
   ];
   const isInUse = live.length > 0 && (await isMqttInUse(job.session.api));
+  const sessions =
+    isInUse && ifExists === "replace" ? await readSessions(job.context, job.session).catch(() => []) : [];
+  const hasCleanSessions = sessions?.some(({ clean }) => clean) ?? false;
   const wanted = [...byStream.keys()];
-  const decision = decideMqtt({ ifExists, wanted, live, mixed, begun, isInUse });
+  const decision = decideMqtt({ ifExists, wanted, live, mixed, begun, isInUse, hasCleanSessions });
   const settled = decision.refusal ? wanted.filter((stream) => !begun.includes(stream)) : decision.skipped;
   for (const stream of settled) {
     const backups = byStream.get(stream) as BackupSource[];

@@ -4,7 +4,7 @@ import type { StreamRestoreResult } from "../job/restore-result.ts";
 import { joinFindings } from "../plan/fault.ts";
 import { checkSessions } from "./check-sessions.ts";
 import { isMqttInUse } from "./mqtt-in-use.ts";
-import { restartFault } from "./mqtt-texts.ts";
+import { restartFault, restartNote } from "./mqtt-texts.ts";
 
 /** The same work. The result of the last MQTT stream that it restores says what keeps MQTT from working. */
 export function withMqttCheck({ context, session }: RestoreJob, isClustered: boolean, work: Work): Work {
@@ -18,7 +18,7 @@ export function withMqttCheck({ context, session }: RestoreJob, isClustered: boo
       // A replacement deletes the consumer that would show whether a server has the old state.
       const isStale = own.some(({ plan }) => plan.action === "replace") || (await isMqttInUse(session.api));
       const { done } = result;
-      const restart = isStale ? { faults: [restartFault(isClustered)] } : {};
+      const restart = isStale ? { faults: [restartFault(isClustered)] } : { notes: [restartNote] };
       const found = joinFindings([done.outcome, restart, await checkSessions(context, session)]);
       return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
     };

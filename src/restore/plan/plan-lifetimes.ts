@@ -4,6 +4,7 @@ import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { held, isHeld, isKept, isMarked, withoutHold } from "../../jetstream/held-consumer.ts";
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
 import type { RestoreSource } from "./restore-plan.ts";
@@ -79,7 +80,9 @@ export function planLifetimes(
       warnings.push(`consumer "${name}" was paused until ${new Date(until).toISOString()}, and delivers again at once`);
     }
   }
-  const ephemeral = consumers.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
+  // MQTT's servers make new ones when they need them.
+  const awaited = isMqttStream(stream.name) ? [] : consumers;
+  const ephemeral = awaited.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
   const byLimit = Map.groupBy(ephemeral, (one) => keptLimit(one) ?? ownIdleLimit(one, stream) ?? ephemeralNs);
   for (const [limit, alike] of byLimit) {
     warnings.push(
