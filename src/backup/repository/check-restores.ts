@@ -4,6 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import {
   inEffect,
+  isMadeBy,
   onlyPublishes,
   type RestoredState,
   type RestoreRecord,
@@ -50,7 +51,9 @@ export async function checkRestores(
   if (last === undefined) return { kind: "none" };
   const undone = new Set(restores.flatMap(({ undoes }) => undoes));
   const isAhead = isContinued && live.upTo(record.through).last > last.after.lastSequence;
-  const isSame = !isAhead && (await judgeStream(asSeen(context, current), expectRestored(last.after))) === "back";
+  const verdict = isAhead ? "other" : await judgeStream(asSeen(context, current), expectRestored(last.after));
+  // All that came back may be overwritten or acknowledged by now.
+  const isSame = verdict === "back" || (verdict === "unproven" && isMadeBy(last, info.created, record.created));
   if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {
     // Publishing explains nothing that another restore does not.
     const all = restores.map((one) => ({ ...one, isElsewhere: false }));

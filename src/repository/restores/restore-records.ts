@@ -220,6 +220,16 @@ export function returnFinder(restores: readonly RestoreRecord[]): (last: Looked)
 export const onlyPublishes = ({ action }: { readonly action: string }): boolean =>
   action === "keys" || action === "append";
 
+/**
+ * Whether a stream with this creation time is the one that a restore has made. After a restart, a cluster may tell the
+ * time of the backup in place of that of the restore, or the reverse. `replaced`: the time of the stream before it. Pure.
+ */
+export function isMadeBy(restore: RestoreRecord, created: string, replaced: string): boolean {
+  const ms = Date.parse(created);
+  if (ms === Date.parse(restore.after.created)) return true;
+  return !onlyPublishes(restore) && ms <= Date.parse(restore.at) && ms !== Date.parse(replaced);
+}
+
 /** The restores whose messages are still in the stream: a creation or a replacement ends all before it. Pure. */
 export const inEffect = (restores: readonly RestoreRecord[]): readonly RestoreRecord[] =>
   restores.slice(

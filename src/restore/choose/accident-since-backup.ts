@@ -7,7 +7,12 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isUndone, type RestoreRecord, type restoresSince } from "../../repository/restores/restore-records.ts";
+import {
+  isMadeBy,
+  isUndone,
+  type RestoreRecord,
+  type restoresSince,
+} from "../../repository/restores/restore-records.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -87,7 +92,7 @@ export async function lookAtLive(
   // After the messages: each that is gone by then has been delivered by now.
   const consumers = removesAcknowledged(info.config) ? await reportedConsumers(search.session, info) : [];
   const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
-  const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
+  const isRestored = restored !== undefined && isMadeBy(restored, info.created, known.created);
   return { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
 }
 
