@@ -8,6 +8,7 @@ import { limitsFor } from "./account-limits.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { consumerNames } from "./consumer-names.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
+import { mqttStart } from "./mqtt-start.ts";
 import type { ConsumersPlan, RestoreTarget } from "./restore-plan.ts";
 
 /**
@@ -41,7 +42,8 @@ export function planConsumers(
       continue;
     }
     const home = { stream: config, version: target.version, limits: limitsFor(target.account, config) };
-    const { fields, notes, refusal } = adaptConsumer(consumer.config, home);
+    const { fields: adapted, notes, refusal } = adaptConsumer(consumer.config, home);
+    const fields = { ...adapted, ...mqttStart(config.name, consumer, target) };
     const reason = isStreamName(consumer.name)
       ? (refusal ?? fit.reasonAgainst(consumer.name, consumer.config))
       : "its name is not valid";
