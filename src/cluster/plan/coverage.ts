@@ -10,6 +10,7 @@ import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup, hasLostMessages } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import type { LostStream } from "./find-lost-streams.ts";
+import { mqttBlockers } from "./mqtt-blockers.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -218,10 +219,8 @@ export function coverageOfLoss(view: View, { account, name, key, anew, shownBy, 
 }
 
 /** Why the stream may not be restored yet. */
-export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): readonly Blocker[] => [
-  ...loss.blockers,
-  ...lackBlockers(view, coverage, loss),
-];
+export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): readonly Blocker[] =>
+  mqttBlockers(loss) ?? [...loss.blockers, ...lackBlockers(view, coverage, loss)];
 
 /** A dead stream does not tell its placement, but its backup does. */
 export const placed = ({ health }: LostStream, { backup }: Coverage): StreamHealth | null =>

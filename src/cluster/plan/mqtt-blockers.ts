@@ -1,0 +1,16 @@
+import { shellCommand } from "../../hints/shell-command.ts";
+import { isMqttStream, mqttPattern } from "../../jetstream/mqtt-streams.ts";
+import type { Blocker } from "./cluster-plan.ts";
+import type { LostStream } from "./find-lost-streams.ts";
+
+/**
+ * A recovery restores one stream at a time, so it must neither delete nor merge a stream of MQTT that answers. Undefined
+ * for other streams. Pure.
+ */
+export function mqttBlockers({ account, name, key, stub, health, cutOff }: LostStream): readonly Blocker[] | undefined {
+  if (!isMqttStream(name) || !stub || !health?.leader || cutOff) return undefined;
+  const command = shellCommand`relight restore latest ${account}/${mqttPattern} --if-exists merge`;
+  const text = "the streams of MQTT can only be replaced together, and its servers must restart";
+  const hint = `If that is done, pass ${shellCommand`--accept ${key}`}. Otherwise this prints the steps: ${command}`;
+  return [{ code: "mqtt", text, hint }];
+}
