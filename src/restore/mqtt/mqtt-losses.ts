@@ -16,7 +16,7 @@ export interface MqttLoss {
   readonly isUnfinished: boolean;
   /** When a backup last saw the stream without the loss. */
   readonly notBefore: string;
-  /** When a backup had seen the loss. Undefined: none has. */
+  /** When the run began that saw the loss. Undefined: none has. */
   readonly seenAt?: string | undefined;
 }
 
@@ -34,17 +34,18 @@ export async function findMqttLosses({ log, session }: RestoreJob): Promise<read
       backup >= last.takenAt
         ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
         : await times.around(last, states[0]?.entry.takenAt ?? backup);
-    return { stream, isUnfinished: kind === "unfinished", ...seen, notBefore: newestTime([backup, seen.notBefore]) };
+    // That run may have seen other streams a moment earlier, and those are not from before the loss either.
+    const run = seen.seenAt === undefined ? undefined : await snapshotFrom(repository, last, seen.seenAt);
+    const [notBefore, seenAt] = [newestTime([backup, seen.notBefore]), run?.snapshot?.started ?? seen.seenAt];
+    return { stream, isUnfinished: kind === "unfinished", notBefore, seenAt };
   });
 }
 
 /** The last time at which a backup saw one of the streams, before any of them had its loss. Pure. */
 export function timeBeforeLosses(losses: readonly MqttLoss[]): string | undefined {
   const isEarly = (time: string): boolean => losses.every(({ seenAt }) => seenAt === undefined || time < seenAt);
-  return losses
-    .flatMap(({ notBefore }) => (isEarly(notBefore) ? notBefore : []))
-    .sort()
-    .at(-1);
+  const times = losses.map(({ notBefore }) => notBefore).sort();
+  return times.findLast(isEarly) ?? times[0];
 }
 
 /**
@@ -52,11 +53,17 @@ export function timeBeforeLosses(losses: readonly MqttLoss[]): string | undefine
  * would select an older backup of the next. Such a time is replaced by its snapshot. Throws the store's errors.
  */
 export async function wholeBackupAt(repository: Repository, entry: StreamEntry, time: string): Promise<string> {
-  const names = await repository.snapshots();
-  const name = names.find((one) => one.time.toISOString() >= time && isInShard(entry, one.shard));
-  const streams = (name && (await readUndamaged(repository, name))?.streams) ?? [];
+  const { name, snapshot } = (await snapshotFrom(repository, entry, time)) ?? {};
+  const { streams = [] } = snapshot ?? {};
   const own = streams.filter(({ account, stream }) => account === entry.account && isMqttStream(stream));
   if (!name || !own.some(({ takenAt, vanishedAt }) => takenAt === time && vanishedAt === null)) return time;
   // Other shards have the other streams.
   return name.shard ? name.time.toISOString() : name.id;
+}
+
+/** The first snapshot of the stream's shard that was written at that time or later. */
+async function snapshotFrom(repository: Repository, entry: StreamEntry, time: string) {
+  const names = await repository.snapshots();
+  const name = names.find((one) => one.time.toISOString() >= time && isInShard(entry, one.shard));
+  return name && { name, snapshot: await readUndamaged(repository, name) };
 }

@@ -36,7 +36,7 @@ function steps(backup: MqttBackup): string {
     '1. Keep the devices away: restart every server that has an "mqtt" block without that block.',
     `2. Replace ${"moment" in backup ? "the streams" : `each ${mqttPattern} stream from its directory`}:`,
     ...commands.map((command) => `   ${command}`),
-    "3. Restart those servers with the block.",
+    "3. Restart those servers with the block. In a cluster, one at a time is enough.",
   ].join("\n         ");
 }
 
@@ -45,7 +45,7 @@ export const restartFault = (isClustered: boolean): Fault => ({
   text: `MQTT does not work until ${isClustered ? "its servers have" : "the server has"} been restarted: a server keeps sessions and retained messages in memory`,
   hint:
     (isClustered
-      ? "Restart every server that accepts MQTT clients. One at a time is enough, if no device can reach a server before its restart."
+      ? "Once `relight cluster verify` finds the replicas equal, restart every server that accepts MQTT clients. One at a time is enough, if no device can reach a server before its restart."
       : "Restart the server.") +
     " A device that is connected before then can damage the restored sessions. If one was, keep the devices away, and replace the streams again.",
 });
