@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { MqttSite } from "../../test/support/mqtt-site.ts";
+
+describe("the server's MQTT", () => {
+  it("MQ-3: works again after a lost disk, by the steps that the refused merge prints (2.15)", async () => {
+    await using site = await MqttSite.start("2.15");
+    const merge = ["restore", "latest", "--if-exists", "merge", "--yes"];
+    await site.fill();
+    {
+      await using _visitor = await site.connect("visitor");
+      await site.relight(0, "backup");
+    }
+    assert.match(await site.relight(0, ...merge), /"\$MQTT_sess" exists and was left as it is/);
+    await site.relight(0, "backup");
+
+    await site.restart({ loseDisks: true });
+    await site.subscribeDevices();
+    // From now on, `latest` is a backup of the new streams.
+    await site.relight(16, "backup");
+    const steps = await site.relight(1, ...merge);
+    await site.restart({ mqtt: false });
+    assert.match(await site.paste(3, steps), /WRONG: MQTT does not work until the server has been restarted/);
+    await site.restart();
+    await site.assertWorks();
+    await site.relight(0, "backup");
+    await site.relight(0, "status");
+  });
+});
