@@ -34,7 +34,7 @@ export function judgeSessions(sessions: readonly SessionRecord[], consumers: rea
     hint: `Delete each of them, like this: ${remove(orphans[0])}`,
   };
   const cleanNote =
-    `clean MQTT sessions have left ${countText(ofClean.length, "consumer")} (${shortNameList(ofClean)}). ` +
+    `clean MQTT sessions have left ${countText(ofClean.length, "consumer")} (${shortNameList(ofClean, 20)}). ` +
     `Each keeps messages until its client connects with the same ID. If that never happens: ${remove(ofClean[0])}`;
   return {
     faults: [...(deaf.length > 0 ? [deafFault] : []), ...(orphans.length > 0 ? [orphanFault] : [])],
