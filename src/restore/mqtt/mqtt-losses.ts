@@ -24,7 +24,7 @@ export interface MqttLoss {
 export async function findMqttLosses({ log, session }: RestoreJob): Promise<readonly MqttLoss[]> {
   const repository = log.ownRepository;
   if (!repository) return [];
-  const found = await (await Accidents.open(repository, session)).all(isMqttStream);
+  const { streams: found } = await (await Accidents.open(repository, session)).all(isMqttStream);
   const entries = await newestEntries(repository);
   const times = new LossTimes(repository);
   const lastOnes = found.filter(({ stream }, at) => stream !== found[at - 1]?.stream);
