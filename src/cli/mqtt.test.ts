@@ -8,11 +8,13 @@ describe("the server's MQTT", () => {
     const merge = ["restore", "latest", "--if-exists", "merge", "--yes"];
     await site.fill();
     {
-      await using _visitor = await site.connect("visitor");
+      await using visitor = await site.connect("visitor");
+      await visitor.subscribe("news", 1);
       await site.relight(0, "backup");
     }
     assert.match(await site.relight(0, ...merge), /"\$MQTT_sess" exists and was left as it is/);
     await site.relight(0, "backup");
+    assert.doesNotMatch(await site.relight(0, "undo"), /MQTT/);
 
     await site.restart({ loseDisks: true });
     await site.subscribeDevices();

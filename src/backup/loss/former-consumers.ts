@@ -2,6 +2,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { withoutHold } from "../../jetstream/held-consumer.ts";
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { ConsumerStart, FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
@@ -58,6 +59,8 @@ export function isAhead(consumer: ConsumerInfo, lastSequence: number): boolean {
 
 /** The positions that consumers have lost, and that an undo can still give back. Oldest first. Pure. */
 export function formerConsumers(before: ConsumersBefore | undefined, now: ConsumersNow): readonly FormerConsumer[] {
+  // The server makes and deletes these with the sessions, and one that came back alone would never be read.
+  if (isMqttStream(now.config.name)) return [];
   const live = new Map(now.consumers.filter(isOfApplication).map((one) => [one.name, one]));
   const remembered = before ? stillValid(before, now).map((one) => withSuccessor(one, live.get(one.name))) : [];
   const lost = (before?.record.consumers ?? []).filter(isOfApplication).flatMap((old) => {
