@@ -5,6 +5,7 @@ import { objectDeletionMoments } from "../../backup/loss/deletion-moments.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
@@ -173,6 +174,8 @@ function lossSince(
 ): LossKind | undefined {
   if (at <= last.takenAt || after.messages === 0) return undefined;
   if (!isRestored) return "created-anew";
+  // Devices that return write all their sessions again.
+  if (isMqttStream(info.config.name)) return undefined;
   const { retention = "limits" } = info.config;
   return retention === "limits" && info.state.first_seq > after.lastSequence ? "messages-lost" : undefined;
 }
