@@ -6,16 +6,19 @@ import { shellCommand } from "../hints/shell-command.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { versionRules } from "../jetstream/version-rules.ts";
+import { awaitWorkers, watchOf } from "../restore/job/await-workers.ts";
+import type { StreamRestoreResult } from "../restore/job/restore-result.ts";
 import type { RunOptions } from "../restore/job/run-options.ts";
 import { runTasks, streamTask } from "../restore/job/schedule.ts";
 import { SafetyPlace } from "../restore/journal/safety/safety-place.ts";
 import { configRefusals, sourceRefusals } from "../restore/plan/config-refusals.ts";
 import { withRoomForConsumers } from "../restore/plan/consumer-fit.ts";
+import { type Fault, notesWithFaults } from "../restore/plan/fault.ts";
 import type { LossReport } from "../restore/plan/loss-report.ts";
 import { observeAllowed } from "../restore/plan/observe-target.ts";
 import { planConfig } from "../restore/plan/plan-config.ts";
 import type { RestoreTarget } from "../restore/plan/restore-plan.ts";
-import { restoreStreams } from "../restore/restore-streams.ts";
+import { restoreWithoutWaiting } from "../restore/restore-streams.ts";
 import { startNote, startWithin } from "../restore/send/publish/start-within.ts";
 import { directorySources } from "../source/directory-source.ts";
 import { consumerToSend } from "./plan-consumer-updates.ts";
@@ -30,8 +33,10 @@ export interface ConfigurationRestoreOptions extends Omit<RunOptions, "onResult"
 interface RestoreOneOptions extends ConfigurationRestoreOptions {
   readonly target: RestoreTarget;
   readonly safety: SafetyPlace;
-  /** See {@link restoreStreams}. */
+  /** See {@link restoreWithoutWaiting}. */
   readonly restored: Map<string, number>;
+  /** Gets the restores whose workers are awaited at the end, by the names in the backup. */
+  readonly watched: Map<string, StreamRestoreResult>;
 }
 
 export interface ConfigurationRestoreResult {
@@ -40,6 +45,8 @@ export interface ConfigurationRestoreResult {
   /** What was done and changed, or would be, as sentences. */
   readonly changes: readonly string[];
   readonly messages?: number;
+  /** What is wrong with the workers of a stream that was replaced. */
+  readonly faults?: readonly Fault[];
   readonly error?: RelightError;
 }
 
@@ -51,6 +58,7 @@ export async function restoreConfiguration(
   const results: ConfigurationRestoreResult[] = [];
   if (options.streams.length === 0) return results;
   const restored = new Map<string, number>();
+  const watched = new Map<string, StreamRestoreResult>();
   const target = await observeAllowed(session);
   const safety = new SafetyPlace({ ...options, ...options.choices });
   const tasks = options.streams.map((stored) => ({ ...streamTask(stored.config), stored }));
@@ -61,16 +69,29 @@ export async function restoreConfiguration(
         throw new RelightError("CANCELLED", "the restore was cancelled; streams that are already restored stay");
       let result: ConfigurationRestoreResult;
       try {
-        result = await restoreOne(session, stored, { ...options, restored, target, safety });
+        result = await restoreOne(session, stored, { ...options, restored, watched, target, safety });
       } catch (error) {
         const known = asRelightError(error);
         if (known.code === "CANCELLED") throw known;
         result = { stream: stored.stream, status: "failed", changes: [], error: known };
       }
       results.push(result);
-      options.onResult?.(result);
+      if (!watched.has(stored.stream)) options.onResult?.(result);
     },
   });
+  await awaitWorkers(options, [...watched.values()]);
+  for (const [at, result] of results.entries()) {
+    const found = await watchOf(watched.get(result.stream))?.findings;
+    if (!found) continue;
+    const { faults } = found;
+    const seen = {
+      ...result,
+      changes: [...result.changes, ...notesWithFaults(found)],
+      ...(faults.length > 0 && { faults }),
+    };
+    results[at] = seen;
+    options.onResult?.(seen);
+  }
   return results;
 }
 
@@ -122,12 +143,13 @@ async function restoreData(
   options: RestoreOneOptions,
 ): Promise<ConfigurationRestoreResult> {
   const { stream, data } = stored;
-  const [result] = await restoreStreams(session, {
+  const [result] = await restoreWithoutWaiting(session, {
     ...options,
     shared: { ...options.shared, place: options.safety, restored: options.restored },
     sources: directorySources(data ? [data] : []),
     onResult: () => {},
   });
+  if (result && watchOf(result)) options.watched.set(stream, result);
   if (result?.lossReport) options.onLossReport?.(result.lossReport);
   switch (result?.status) {
     case "restored": {

@@ -18,7 +18,7 @@ import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
 import { cancelUndo } from "../restore/merge/cancel-undo.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
-import { restoreSources } from "../restore/restore-sources.ts";
+import { awaitWorkersOf, restoreSources } from "../restore/restore-sources.ts";
 import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
@@ -82,7 +82,7 @@ export async function undoStream(
   const text = consumerAccident ? consumerAccidentText(consumerAccident) : accidents[0] && accidentText(accidents[0]);
   if (text) await context.onEvent({ kind: "accident", text });
   const options = await optionsToRestore(repository, chosen);
-  const results = await restoreSources(context, session, {
+  const opened = await restoreSources(context, session, {
     ...engineOptions(
       context,
       { ...flags, ifExists: "merge" },
@@ -90,6 +90,7 @@ export async function undoStream(
     ),
     ...options,
   });
+  const results = await awaitWorkersOf(context, opened);
   const { entry } = chosen.selected.states[0] as StreamState;
   const name = nameToType(session, entry);
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;

@@ -39,7 +39,7 @@ export const timings = {
   /** Until the clients of a consumer pull again that try at once, or their server has noticed that they listen. */
   clientsReturn: { withinMs: 2_000, everyMs: 50, longestPauseMs: 250 },
   /** Until a worker pulls again that waits for a missed heartbeat. */
-  workersReturn: { withinMs: 60_000, everyMs: 250 },
+  workersReturn: { withinMs: 60_000, everyMs: 250, longestPauseMs: 700 },
   /** A connection that has lost its server tries each one at this pace. It is enough for a server to restart. */
   reconnect: { withinMs: 30_000, everyMs: 500 },
   /** A connection whose user is refused: the next user may not be ready, or a server that starts may lack the account. */

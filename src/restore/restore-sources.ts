@@ -3,6 +3,7 @@ import { parseRfc3339 } from "../formats/rfc3339.ts";
 import { connectedAs } from "../jetstream/connected-as.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { EventContext } from "../system/context.ts";
+import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
 import type { JobProgress } from "./job/job-meter.ts";
 import { withFirst } from "./job/with-first.ts";
 import type { Times } from "./journal/run-place.ts";
@@ -10,7 +11,7 @@ import { accountTarget, type RecordRequest, RunRecord, type RunWords } from "./j
 import { StreamJournal } from "./journal/stream-journal.ts";
 import type { Choices } from "./plan/choices.ts";
 import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
-import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "./restore-streams.ts";
+import { type RestoreStreamsOptions, restoreWithoutWaiting, type StreamRestoreResult } from "./restore-streams.ts";
 
 /** It is known which run this is. `finished`: how many streams the earlier one has restored, if that is known. */
 export interface RecordEvent {
@@ -45,7 +46,10 @@ export interface SourcesRequest
   readonly total?: number | undefined;
 }
 
-/** Restores as `restoreStreams` does, and tells everything as events. Throws USAGE, and what that throws. */
+/**
+ * Restores as `restoreWithoutWaiting` does, and tells everything as events. The event of a result waits for its workers.
+ * The caller ends with {@link awaitWorkersOf}. Throws USAGE, and what a restore throws.
+ */
 export async function restoreSources(
   { signal, onEvent = () => {} }: EventContext<RestoreEvent>,
   session: Session,
@@ -62,7 +66,7 @@ export async function restoreSources(
   }
   const placeOf = withFirst(first, total === undefined ? streams : undefined);
   onEvent({ kind: "starting", isJob: streams.length > 1 && !dryRun, streams: streams.length });
-  return await restoreStreams(session, {
+  return await restoreWithoutWaiting(session, {
     ...options,
     signal,
     priority: (source) => placeOf({ account, stream: source.stream }) ?? options.priority?.(source) ?? 0,
@@ -72,10 +76,17 @@ export async function restoreSources(
     },
     onEvent: (event) => onEvent({ kind: "stream", event }),
     onProgress: (progress) => onEvent({ kind: "progress", progress }),
-    onResult: (result) => onEvent({ kind: "result", result }),
+    onResult: (opened) => whenWorkersSeen(opened, (result) => onEvent({ kind: "result", result })),
     onUnrecorded: (warning) => onEvent({ kind: "unrecorded", warning }),
   });
 }
+
+/** Completes the results of {@link restoreSources}. */
+export const awaitWorkersOf = (
+  { signal, onEvent }: EventContext<RestoreEvent>,
+  results: readonly StreamRestoreResult[],
+): Promise<StreamRestoreResult[]> =>
+  awaitWorkers({ signal, onEvent: (event) => onEvent?.({ kind: "stream", event }) }, results);
 
 /** Restores backup directories, or continues the run of the same command that was killed on this host. */
 export async function restoreDirectories(
@@ -95,7 +106,7 @@ export async function restoreDirectories(
     shared: { ...request.shared, journal },
   });
   if (!request.choices.dryRun) await record.end(errorsOf(results));
-  return results;
+  return await awaitWorkersOf(context, results);
 }
 
 /**

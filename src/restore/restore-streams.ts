@@ -4,6 +4,7 @@ import type { BackupSource } from "../source/backup-source.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
+import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
 import { RestoreJob } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
@@ -25,11 +26,24 @@ export interface RestoreStreamsOptions extends RunOptions {
 
 /**
  * Restores streams. All are planned first, from their descriptions. Each is verified before its server creates it, and
- * is usable from then on. Each has its own result; a failure does not stop the others, a cancellation does.
+ * is usable from then on. Each has its own result; a failure does not stop the others, a cancellation does. It ends
+ * when the workers of swapped streams are back.
  *
  * Throws USAGE, LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
  */
-export async function restoreStreams(session: Session, given: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
+export async function restoreStreams(session: Session, options: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
+  const onResult = (result: StreamRestoreResult): void => whenWorkersSeen(result, (seen) => options.onResult?.(seen));
+  return await awaitWorkers(options, await restoreWithoutWaiting(session, { ...options, onResult }));
+}
+
+/**
+ * {@link restoreStreams} for a caller that has more to do. That one keeps the session open, and ends with `awaitWorkers`.
+ * Until then the results say nothing about workers, nor do those that `onResult` gets.
+ */
+export async function restoreWithoutWaiting(
+  session: Session,
+  given: RestoreStreamsOptions,
+): Promise<StreamRestoreResult[]> {
   const options = inTargetSite(given);
   const { sources, choices, shared = {}, agree } = options;
   await using opened = new ResourceStack();

@@ -14,7 +14,7 @@ import type { LossReport } from "./plan/loss-report.ts";
 import { prepareRestore } from "./plan/prepare-restore.ts";
 import type { RestoreTarget } from "./plan/restore-plan.ts";
 import { targetStreams } from "./plan/target-streams.ts";
-import { restoreStreams } from "./restore-streams.ts";
+import { restoreWithoutWaiting } from "./restore-streams.ts";
 import { settleConfig } from "./send/read-back.ts";
 
 export interface WantedStream extends BackedUpStream {
@@ -88,7 +88,7 @@ export async function restoreUnlessBack<Stream extends WantedStream>(
     if (work[action].length === 0) continue;
     await using options = await request.optionsOf(work[action], action);
     const now = isChanged ? await request.observe(false) : target;
-    const results = await restoreStreams(session, {
+    const results = await restoreWithoutWaiting(session, {
       ...options,
       choices: { ...choices, ifExists: action === "merge" ? "merge" : "fail" },
       shared: { ...options.shared, lock, target: action === "merge" ? now : withLeftovers(now, leftovers) },

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../src/errors.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import { RealClient } from "../support/clients/real-client.ts";
-import { pullEndlessly } from "../support/endless-pull.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
@@ -133,30 +132,15 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.deepEqual(await settings(), ["mine", 60e9]);
   });
 
-  it("MG-56, MG-58: a worker whose pull never expires needs a restart, and no other one does", async () => {
-    await backedUp("H", {});
-    await createConsumer(stage.nc, "H", { durable_name: "tasks" });
-    for (const name of ["work", "tasks"]) await answer(stage.nc, await fetchMessages(stage.nc, "H", name, 1));
-    await purgeStream(stage.nc, "H");
-    // The hold would wait 40 s for an earlier pull. A held consumer takes this one too, as it does from a busy worker.
-    await stage.kill(({ text }) => text.includes("_RELIGHT.BLOCKED"), "undo", "H", "--yes");
-    await eventually(async () => assert.match(String((await stage.info("H")).config.subjects), /BLOCKED/));
-    await pullEndlessly(stage.nc, "H", "tasks");
-    const said = await stage.expect(3, "undo", "H", "--yes");
-    assert.match(said, /WRONG: the swap cut off 1 pull of consumer "tasks", and no worker is back\n +Restart its/);
-    assert.match(said, /note: no worker is back yet at consumer "work"/);
-    assert.equal(said.match(/restart/gi)?.length, 1, said);
-  });
-
-  it("MG-40: names a consumer whose client has gone", async () => {
+  it("MG-40, MG-58: waits for a client that has gone, and Ctrl-C ends only that wait", async () => {
     await backedUp("G", { deliver_subject: "to.g" });
     await purgeStream(stage.nc, "G");
     const client = stage.nc.subscribe("to.g", { callback: () => {} });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.G", { max: 1, callback: () => client.unsubscribe() });
     await eventually(async () => assert.equal((await consumerOf("G")).push_bound, true));
     assert.match(
-      await stage.expect(0, "undo", "G", "--yes"),
-      /workers of consumer "work" may pause.*no worker is back yet at consumer "work"/s,
+      await stage.withoutWaiting("undo", "G", "--yes"),
+      /workers of consumer "work" may pause.*the workers of consumer "work" were not seen to return/s,
     );
   });
 });

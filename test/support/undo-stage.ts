@@ -97,6 +97,15 @@ export class UndoStage implements AsyncDisposable {
     assert.ok(run.killedAt, run.stdout + run.stderr);
   }
 
+  /** Runs a command, and sends it Ctrl-C once it waits for workers. Expects exit code 0, and returns all that it has printed. */
+  async withoutWaiting(...words: readonly string[]): Promise<string> {
+    const { child, ended } = startRelight(await this.#home(), [...this.#withRepository(words), "--server", this.url]);
+    child.stderr?.on("data", (text) => void (String(text).includes("the stream is open;") && child.kill("SIGINT")));
+    const { code, stdout, stderr } = await ended;
+    assert.equal(code, 0, stdout + stderr);
+    return stdout + stderr;
+  }
+
   connectAs(user: string, pass: string): Promise<NatsConnection> {
     return connect({ servers: this.url.split(","), user, pass });
   }

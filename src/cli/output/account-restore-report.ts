@@ -1,5 +1,5 @@
 import type { AccountBackupEvent, RestoredAccountBackup } from "../../account/restore-account-backup.ts";
-import { type ExitCode, RelightError } from "../../errors.ts";
+import { ExitCode, RelightError } from "../../errors.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import {
   configurationResultJson,
@@ -21,7 +21,8 @@ function tally({ unreadable, configured, results }: RestoredAccountBackup): { er
 
 export function exitCodeOfAccountBackup(restored: RestoredAccountBackup): ExitCode {
   const { errors, total } = tally(restored);
-  return exitCodeOf(errors, total) || exitCodeOfRestore(restored.results);
+  const hasFaults = restored.configured.some((one) => "faults" in one);
+  return exitCodeOf(errors, total) || (hasFaults ? ExitCode.incomplete : exitCodeOfRestore(restored.results));
 }
 
 /** Renders `relight account restore`. */

@@ -65,6 +65,9 @@ export class RecoveryProgress implements Disposable {
       case "changed":
         this.#line(`looking again: ${event.changes.join("; ")}`);
         return;
+      case "notice":
+        this.#line(event.text);
+        return;
       case "warning":
         this.#line(`WARNING: ${event.text}`);
         return;

@@ -65,6 +65,7 @@ export function accountRenderer(
 export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<RestoredAccounts, SiteEvent> {
   const printOther = (event: SiteEvent): void => {
     if (event.kind === "chosen") printChosen(event);
+    else if (event.kind === "notice") printMessage(`${event.text}\n`);
     else if (isNotice(event)) printRunNotice(event, printTimes);
   };
   return {

@@ -97,6 +97,8 @@ export class WatchLines {
         return [`      ${event.step.kind} ${targetOf(event.step)}: ${event.text}`];
       case "changed":
         return [`      looking again: ${event.changes.join("; ")}`];
+      case "notice":
+        return [`      ${event.text}`];
       case "warning":
         return [`WARN  ${event.text}`];
       case "looking":

@@ -37,6 +37,7 @@ export interface StepExecution {
   readonly options: RecoveryOptions;
   readonly sourcesAt?: StepContext["sourcesAt"];
   readonly restoreLog?: StepContext["restoreLog"];
+  readonly watched?: StepContext["watched"];
   readonly snapshots?: StepContext["snapshots"];
   readonly restoredIn?: StepContext["restoredIn"];
   readonly sessionOf?: StepContext["sessionOf"];
@@ -112,6 +113,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       target,
       sourcesAt,
       restoreLog: execution.restoreLog,
+      watched: execution.watched,
       snapshots: execution.snapshots,
       restoredIn: execution.restoredIn,
       sessionOf: execution.sessionOf,

@@ -74,6 +74,8 @@ export type RecoveryEvent =
   | { readonly kind: "changed"; readonly changes: readonly string[] }
   /** The recovery goes on, but a person should know this. */
   | { readonly kind: "warning"; readonly text: string }
+  /** What the recovery waits for, or has seen, after its last step. */
+  | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "step-ended"; readonly step: StepRecord };
 
 /** Evidence of a step that begins with this is shown in the result. */

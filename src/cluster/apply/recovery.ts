@@ -1,10 +1,13 @@
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { awaitWorkers, watchOf } from "../../restore/job/await-workers.ts";
 import { RestoreLog } from "../../restore/job/restore-log.ts";
+import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { RepositoryJournal } from "../../restore/journal/repository-journal.ts";
 import type { SwapJournal } from "../../restore/journal/swap-journal.ts";
 import type { LossReport } from "../../restore/plan/loss-report.ts";
+import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { timestamp } from "../../system/timestamp.ts";
@@ -32,6 +35,7 @@ import { recoveryLossReport } from "./recovery-losses.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
+import { faultChecks } from "./steps/restore-lost.ts";
 import { isAnswer, streamOfStep, Tally } from "./tally.ts";
 import { isBack, whatChanged } from "./what-changed.ts";
 
@@ -66,6 +70,7 @@ export class Recovery {
   /** For each account: records its restores in the repository. */
   readonly #restoreLogs = new Map<Session, RestoreLog>();
   readonly #journals = new Map<Session, Promise<SwapJournal>>();
+  readonly #watched: StreamRestoreResult[] = [];
   #gapMs = defaultGapMs;
   #plan: ClusterPlan | null = null;
   #planned: PlanRequest | null = null;
@@ -96,9 +101,7 @@ export class Recovery {
         if (!this.#options.signal?.aborted) throw error;
         return this.#outcome("cancelled", []);
       })
-      .finally(async () => {
-        for (const log of this.#restoreLogs.values()) await log[Symbol.asyncDispose]();
-      });
+      .finally(() => this.#closeRestoreLogs());
     await this.#log.write({ event: "ended", outcome: `${outcome.status}: ${outcome.summary}` });
     return outcome;
   }
@@ -256,6 +259,26 @@ export class Recovery {
     return log;
   }
 
+  async #closeRestoreLogs(): Promise<void> {
+    for (const log of this.#restoreLogs.values()) await log[Symbol.asyncDispose]();
+    this.#restoreLogs.clear();
+  }
+
+  /** Waits once for the workers of all restored streams, so that no step has to. Those that stay away become checks. */
+  async #awaitWorkers(): Promise<void> {
+    const watched = this.#watched.splice(0);
+    if (watched.length === 0) return;
+    await this.#closeRestoreLogs();
+    const tell = (stream: string, text: string): void =>
+      this.#options.onEvent?.({ kind: "notice", text: `${stream}: ${text}` });
+    const onEvent = (event: StreamRestoreEvent): void =>
+      void (event.kind === "notice" && tell(event.stream, event.text));
+    const seen = await awaitWorkers({ signal: this.#options.signal, onEvent }, watched);
+    for (const one of watched) for (const note of (await watchOf(one)?.findings)?.notes ?? []) tell(one.stream, note);
+    const checks = seen.flatMap((result) => faultChecks(result.stream, result));
+    if (checks.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => withChecks(ledger, checks));
+  }
+
   async #perform(
     step: PlanStep,
     plan: ClusterPlan,
@@ -285,6 +308,7 @@ export class Recovery {
       restored,
       restoredIn: (other) => this.#restored.get(other),
       sessionOf: (other) => sessionsByAccount(planned.clusterState.later, this.#request).get(other),
+      watched: this.#watched,
       restoreLog: account && this.#restoreLogOf(account),
     });
     this.#steps.push(record);
@@ -336,6 +360,7 @@ export class Recovery {
   }
 
   async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
+    await this.#awaitWorkers();
     const checks = await this.#takeChecks(status);
     const missing = this.#missing();
     const lossReport = await this.#takeLossReport(status, missing);

@@ -85,7 +85,8 @@ export async function createStream(
       ...(await replicaNotes(session, info, { ...context, wait })),
       ...(await wakeCopies(context, session.api, done.plan.copies ?? [], content.copies)),
     ];
-    return { ...done, info, plan: { ...done.plan, config: given.plan.config }, outcome: { ...done.outcome, notes } };
+    const plan = { ...done.plan, config: given.plan.config };
+    return { ...done, info, plan, outcome: { ...done.outcome, notes }, workers: swapped.workers };
   } catch (error) {
     if (isRelightError(error) && error.context.left !== undefined) note?.told();
     else await note?.remove();

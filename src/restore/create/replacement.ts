@@ -100,7 +100,7 @@ export class Replacement implements SwapContent {
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
     const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes], faults: swapped.faults };
-    return { ...done, plan, info, seconds, outcome, ...(first && placeFields(first.place)) };
+    return { ...done, plan, info, seconds, outcome, workers: swapped.workers, ...(first && placeFields(first.place)) };
   }
 
   get target(): RestoreTarget {

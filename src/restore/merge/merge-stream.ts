@@ -63,8 +63,12 @@ export async function mergeStream(
     },
   });
   const swapped = await new Swap(context, job, orderOf()).run();
-  const { info, sent } = swapped;
-  if (!info || planned.work === "none") return { planned, done: undefined };
+  const { info, sent, workers } = swapped;
+  if (!info || planned.work === "none") {
+    workers?.stop();
+    await workers?.findings;
+    return { planned, done: undefined };
+  }
   const since = blockedAt ?? swapped.blockedAt;
   // Nobody knows when a killed run has blocked the stream.
   const refusedSeconds = since === undefined || awaySince(first) ? undefined : (swapped.endedAt - since) / 1000;
@@ -79,7 +83,7 @@ export async function mergeStream(
       arrived: 0,
       faults: swapped.faults,
     };
-    return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: seconds(), outcome } };
+    return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: seconds(), outcome, workers } };
   }
   const { merge, notes } = swapSummary(planned, content, swapped);
   const place = swapped.deleted[0]?.taken.saved.place;
@@ -95,6 +99,7 @@ export async function mergeStream(
       notes: [...notes, ...replicas, ...(await content.copies.wake(context)), ...sent.outcome.notes],
     },
     info,
+    workers,
     seconds: seconds(),
     refusedSeconds,
     blocked: since === undefined ? undefined : { from: since, until: swapped.endedAt },

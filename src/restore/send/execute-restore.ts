@@ -10,6 +10,7 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { Reach } from "../plan/receiving-streams.ts";
 import { replicasBehind, type WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers, recreateDropped, resetToFloors } from "./publish/recreate-consumers.ts";
@@ -40,6 +41,8 @@ export interface ExecutedRestore {
   readonly doubts: readonly string[];
   readonly info: StreamInfo;
   readonly outcome: RestoreOutcome;
+  /** Set until `awaitWorkers` has added its findings to the outcome. */
+  readonly workers?: WorkerWatch | undefined;
   readonly seconds: number;
   /** The safety backup of the stream that was replaced. */
   readonly safety?: string | undefined;

@@ -15,7 +15,14 @@ import { runTasks } from "../job/schedule.ts";
 import type { Times } from "../journal/run-place.ts";
 import { accountTarget } from "../journal/run-record.ts";
 import { joinReports, type LossReport } from "../plan/loss-report.ts";
-import { errorsOf, type RestoreEvent, restoreSources, type SourcesRequest, withTimes } from "../restore-sources.ts";
+import {
+  awaitWorkersOf,
+  errorsOf,
+  type RestoreEvent,
+  restoreSources,
+  type SourcesRequest,
+  withTimes,
+} from "../restore-sources.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
 import { type Chosen, dateOf, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
 import { openLossReports } from "./open-loss-reports.ts";
@@ -88,10 +95,15 @@ export async function restoreAccount(
   const results: StreamRestoreResult[] = [];
   const lost: LostMessages[] = [];
   const restored = new Map<string, number>();
+  const reported = new Set<string>();
+  const tellShards = (result: StreamRestoreResult): void => {
+    if (!reported.has(result.stream)) shard?.report(keyOf({ account, stream: result.stream }), result);
+    reported.add(result.stream);
+  };
   const onEvent = (event: AccountEvent): void => {
     if (event.kind === "given-up") results.push(event.result);
     context.onEvent?.(event);
-    if (event.kind === "result") shard?.report(keyOf({ account, stream: event.result.stream }), event.result);
+    if (event.kind === "result") tellShards(event.result);
   };
   const restore = async (streams: ReadonlySet<PlannedPart>): Promise<void> => {
     const states = [...streams].map(({ state }) => state);
@@ -105,6 +117,8 @@ export async function restoreAccount(
       total: shard?.plan.streams,
     });
     for (const result of own) results.push(result);
+    // Other shards do not wait for workers.
+    for (const result of own) tellShards(result);
   };
   await runTasks(stepsOf(run.part, request.options.choices.dryRun), {
     capacity: 1,
@@ -117,7 +131,15 @@ export async function restoreAccount(
   const report = lossReportOf(results);
   const gone = report ? facts.gone.map(({ stream }) => keyOf({ account, stream })) : [];
   const lossReport = report && joinReports([report, ...(await openLossReports(repository, gone)).values()]);
-  return { results, lost, late, isPartial, route: request.route, shard: end, lossReport };
+  return {
+    results: await awaitWorkersOf(context, results),
+    lost,
+    late,
+    isPartial,
+    route: request.route,
+    shard: end,
+    lossReport,
+  };
 }
 
 function backupRequest(request: AccountRequest, { at, latestAt }: Times): BackupRequest {

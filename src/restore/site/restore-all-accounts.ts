@@ -11,6 +11,7 @@ import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { statesToMerge } from "../choose/choose-backups.ts";
 import { withFirst } from "../job/with-first.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { ProgressEvent } from "../restore-sources.ts";
 import { chooseSite, type SiteFacts, shareSite } from "./choose-site-backup.ts";
 import { type JoinedRun, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
@@ -21,6 +22,7 @@ import { revivedState } from "./shards/plan-parts.ts";
 import type { ShardEnd } from "./shards/restore-shard.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
 import { SiteShard, streamFinder } from "./site-shard.ts";
+import { SiteWorkers } from "./site-workers.ts";
 
 export interface AllAccountsRequest extends RunRequest {
   readonly options: Omit<
@@ -36,6 +38,7 @@ export type SiteEvent =
   | { readonly kind: "chosen"; readonly lostAt: string | undefined; readonly lost: readonly string[] }
   | { readonly kind: "plan"; readonly plan: SitePlan; readonly leftOut: readonly Remainder[] }
   | { readonly kind: "warning"; readonly warning: string }
+  | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "site-result"; readonly result: SiteStreamResult };
 
 export interface RestoredAccounts extends RestoredSite {
@@ -94,6 +97,7 @@ export async function restoreAllAccounts(
     if (!warnings.has(warning) && warnings.size < mostWarnings) onEvent({ kind: "unrecorded", warning });
     warnings.add(warning);
   };
+  const workers = new SiteWorkers((result) => onEvent({ kind: "site-result", result }));
   let began = clock.monotonic();
   const restored = await restoreSite(access, {
     ...request.options,
@@ -118,7 +122,7 @@ export async function restoreAllAccounts(
     onProgress: (progress) => onEvent({ kind: "progress", progress }),
     onResult: (result) => {
       part?.report(result);
-      onEvent({ kind: "site-result", result });
+      workers.add(result);
     },
   });
   part?.reportMerged();
@@ -126,14 +130,19 @@ export async function restoreAllAccounts(
   const shard = restored.isCarriedOut || run.shard ? await run.end(errorsAtEnd(restored, request)) : undefined;
   const isPartial =
     lost.length > 0 || mayLackStreams(request, late) || (await lackingBackups(repository, backup)).length > 0;
+  const seconds = (clock.monotonic() - began) / 1_000;
+  const tell = (event: StreamRestoreEvent): void => {
+    if (event.kind === "notice") onEvent({ kind: "notice", text: `${event.stream}: ${event.text}` });
+  };
   return {
     ...restored,
+    results: await workers.end({ signal, onEvent: tell }, restored.results),
     lost,
     late,
     isPartial,
     route: request.route,
     shard,
-    seconds: (clock.monotonic() - began) / 1_000,
+    seconds,
   };
 }
 

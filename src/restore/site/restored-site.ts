@@ -1,5 +1,4 @@
 import type { RelightError } from "../../errors.ts";
-import { hasFaults } from "../job/restore-result.ts";
 import type { LossReport } from "../plan/loss-report.ts";
 import type { SiteComparison } from "./compare-site.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
@@ -31,6 +30,6 @@ export function isComplete(restored: RestoredSite, whatFits: boolean): boolean {
   const { plan, isCarriedOut, comparison, remainders } = restored;
   if ((!plan.fits && !whatFits) || remainders.some(({ code }) => code === "lost")) return false;
   if (!isCarriedOut) return [...plan.accounts, ...plan.streams].every(({ action }) => action !== "refuse");
-  const isUnharmed = !restored.results.some(({ detail }) => detail && hasFaults(detail));
+  const isUnharmed = !restored.results.some(({ hasFaults }) => hasFaults);
   return isUnharmed && comparison?.differences.length === 0 && siteErrors(restored).length === 0;
 }

@@ -4,7 +4,8 @@ import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { pause } from "../../system/until.ts";
-import { known } from "../job/restore-result.ts";
+import { watchOf } from "../job/await-workers.ts";
+import { hasFaults, known } from "../job/restore-result.ts";
 import { foldedRemarks } from "../merge/report/many-merges.ts";
 import { notesWithFaults } from "../plan/fault.ts";
 import type { LossReport } from "../plan/loss-report.ts";
@@ -48,14 +49,24 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
   for (let attempt = 1; waiting.length > 0; attempt++) {
     const isLast = attempt === (continues === undefined ? tries.first : tries.continued);
     const again = new Set<SiteStream>();
+    const watches: Promise<unknown>[] = [];
     const settle = (stream: SiteStream, outcome: StreamOutcome): void => {
+      const watch = watchOf(outcome.detail);
+      if (watch) watches.push(watch.findings);
       if (!isLast && mayPass(outcome.error)) again.add(stream);
       else context.settle(stream, outcome);
     };
     let isOpen = false;
     try {
       if (attempt > 1) await pause(run.options, timings.cutOffRestoreUnseen.withinMs);
-      await using session = await run.openWhenReady(streams[0]?.account ?? "", streams);
+      const session = await run.openWhenReady(streams[0]?.account ?? "", streams);
+      await using opened = new ResourceStack();
+      opened.defer(async () => {
+        const closing = Promise.all(watches).then(() => session[Symbol.asyncDispose]());
+        // The watches need the session, and the next step must not wait for them.
+        if (watches.length > 0) closing.catch(() => {});
+        else await closing;
+      });
       isOpen = true;
       if (attempt > 1) await run.readRecords();
       await restoreOnce(run, session, { streams: waiting, parallel }, { ...context, settle });
@@ -165,7 +176,7 @@ function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { 
 }
 
 /** `savedIn`: the snapshot that has the stream, if it was taken away earlier. */
-function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefined): StreamOutcome {
+export function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefined): StreamOutcome {
   if ("error" in detail) return { ...failed(detail.error), detail };
   if (detail.status !== "restored")
     return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
@@ -175,5 +186,12 @@ function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefined): St
     ...warningsOf(detail.plan),
     ...notesWithFaults(outcome).filter((text) => text !== outcome.arrivedNote),
   ];
-  return { status: "restored", messages: info.state.messages, notes, safetySnapshot, detail };
+  return {
+    status: "restored",
+    messages: info.state.messages,
+    notes,
+    safetySnapshot,
+    hasFaults: hasFaults(detail),
+    detail,
+  };
 }

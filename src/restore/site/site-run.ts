@@ -90,6 +90,8 @@ export interface SiteStreamResult extends Pick<PlannedStream, "key" | "account" 
   readonly notes: readonly string[];
   /** The held snapshot that has the stream as it was before a merge. */
   readonly safetySnapshot?: string | undefined;
+  /** Whether `notes` name something that is wrong around the restored stream. */
+  readonly hasFaults?: boolean | undefined;
   /** The engine's result. Only `onResult` gets it, because thousands of them would fill the memory. */
   readonly detail?: StreamRestoreResult | undefined;
 }

@@ -1,28 +1,29 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
+import { isAwaited, judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
 
 const seen = (given: Partial<SeenWorkers>): SeenWorkers => ({
   name: "work",
   pullsBefore: 1,
   cutOff: 0,
-  wasHeld: true,
   pullsAfter: 0,
   isActive: false,
+  isPaused: false,
   ...given,
 });
+const atTheEnd = (all: readonly SeenWorkers[]) => judgeWorkers(all, { isTimeUp: true });
 const faultsOf = (given: Partial<SeenWorkers>): string =>
-  judgeWorkers([seen(given)])
+  atTheEnd([seen(given)])
     .faults.map(({ text, hint }) => `${text}. ${hint}`)
     .join("\n");
 
 describe("what a swap says about workers", () => {
-  it("MG-56: a pull that has outlasted the hold is a fault of its own consumer", () => {
-    const { faults, notes } = judgeWorkers([seen({ name: "tasks", cutOff: 1 }), seen({ isActive: true })]);
+  it("MG-56: a waiting pull whose worker stays away is a fault of its own consumer", () => {
+    const { faults, notes } = atTheEnd([seen({ name: "tasks" }), seen({ isActive: true })]);
     assert.deepEqual(faults, [
       {
-        text: 'the swap cut off 1 pull of consumer "tasks", and no worker is back',
-        hint: "Restart its workers. They can hang until their pulls time out, or for good.",
+        text: 'no worker has returned to consumer "tasks" within a minute',
+        hint: "Restart its workers. Some clients stop or hang when a swap ends their pulls.",
       },
     ]);
     assert.deepEqual(notes, ['a worker is back at consumer "work"']);
@@ -30,7 +31,7 @@ describe("what a swap says about workers", () => {
 
   it("MG-56: the only worker is back once it pulls or gets a message, and the note says what is unknown", () => {
     for (const pullsAfter of [0, 1]) {
-      const { faults, notes } = judgeWorkers([seen({ cutOff: 1, pullsAfter, isActive: true })]);
+      const { faults, notes } = atTheEnd([seen({ cutOff: 1, pullsAfter, isActive: true })]);
       assert.deepEqual(faults, []);
       assert.match(notes.join(), /were cut off; a worker is back, but if there are several, check each/);
     }
@@ -40,27 +41,31 @@ describe("what a swap says about workers", () => {
     const some = /not all workers were seen to return. Restart all its workers/;
     // The pull of the healthy worker has ended in the hold.
     assert.match(faultsOf({ pullsBefore: 2, cutOff: 1, pullsAfter: 1, isActive: true }), some);
-    // Busy workers had no pull waiting when the hold began.
-    assert.match(faultsOf({ pullsBefore: 0, cutOff: 2, pullsAfter: 1, isActive: true }), some);
     // Deliveries do not say to whom they went.
     assert.match(faultsOf({ pullsBefore: 2, cutOff: 2, isActive: true }), some);
     assert.equal(faultsOf({ pullsBefore: 3, cutOff: 2, pullsAfter: 3, isActive: true }), "");
   });
 
-  it("MG-58: workers whose pulls have ended hear of no restart, also if they are not back yet", () => {
-    const all = [seen({ name: "c" }), seen({ name: "b" }), seen({ pullsBefore: 5, pullsAfter: 1, isActive: true })];
-    assert.deepEqual(judgeWorkers(all), {
+  it("MG-58: neither a worker that had no pull waiting nor a paused consumer is awaited, or a fault", () => {
+    const all = [
+      seen({ name: "polls", pullsBefore: 0 }),
+      seen({ name: "rests", isPaused: true, cutOff: 1 }),
+      seen({ pullsBefore: 5, pullsAfter: 1, isActive: true }),
+    ];
+    assert.deepEqual(all.filter(isAwaited), []);
+    assert.deepEqual(atTheEnd(all), {
       faults: [],
       notes: [
         'a worker is back at consumer "work"',
-        'no worker is back yet at consumers "b" and "c"; check again in a minute',
+        'no worker is back yet at consumer "polls"; check again in a minute',
+        'no worker was awaited at the paused consumer "rests"',
       ],
     });
   });
 
-  it("only warns of a pull that had no time to end, because most clients return from that", () => {
-    const { faults, notes } = judgeWorkers([seen({ cutOff: 1, wasHeld: false })]);
+  it("MG-58: a wait that was cut short finds no fault", () => {
+    const { faults, notes } = judgeWorkers([seen({ cutOff: 1 })], { isTimeUp: false });
     assert.deepEqual(faults, []);
-    assert.match(notes.join(), /"work" were cut off; restart the workers that take no messages within a minute/);
+    assert.match(notes.join(), /^the workers of consumer "work" were not seen to return/);
   });
 });

@@ -5,37 +5,34 @@ import type { Fault, Findings } from "../plan/fault.ts";
 /** What the server has shown of one consumer's workers during a swap. It counts pulls, and never says whose they are. */
 export interface SeenWorkers {
   readonly name: string;
-  /** The most pulls that waited at once when the hold began. */
+  /** The most pulls that waited at once before the deletion. A bound push subscriber counts as one. */
   readonly pullsBefore: number;
-  /** The pulls that still waited when the consumer was deleted. */
+  /** Those that outlasted a full hold, and still waited when the consumer was deleted. */
   readonly cutOff: number;
-  /** Whether those had outlasted a full hold. Otherwise they may be ordinary pulls, which had no time to end. */
-  readonly wasHeld: boolean;
   /** The most pulls that have waited at once since the stream is open. */
   readonly pullsAfter: number;
   /** Whether any client has pulled, listened or got a message since then. */
   readonly isActive: boolean;
+  readonly isPaused: boolean;
 }
-
-const pullsExpected = ({ pullsBefore, cutOff }: SeenWorkers): number => Math.max(pullsBefore, cutOff);
 
 /**
  * Whether the server shows all that it can of the workers' return. If a pull was cut off and there were several, any
  * activity may be that of another worker, so all pulls have to wait again. Pure.
  */
-export const areBack = (seen: SeenWorkers): boolean =>
-  seen.cutOff > 0 && pullsExpected(seen) > 1 ? seen.pullsAfter >= pullsExpected(seen) : seen.isActive;
+export const areBack = ({ cutOff, pullsBefore, pullsAfter, isActive }: SeenWorkers): boolean =>
+  cutOff > 0 && pullsBefore > 1 ? pullsAfter >= pullsBefore : isActive;
 
-/** Whether a worker has to be restarted. Pure. */
-export const isStuck = (seen: SeenWorkers): boolean => seen.cutOff > 0 && seen.wasHeld && !areBack(seen);
+/** Whether a worker has yet to show. One that polls, or was busy with a job, may be silent for any time. Pure. */
+export const isAwaited = (seen: SeenWorkers): boolean => seen.pullsBefore > 0 && !seen.isPaused && !areBack(seen);
 
-/** What a result says about workers. Only a pull that was cut off is a reason to speak of a restart. Pure. */
-export function judgeWorkers(all: readonly SeenWorkers[]): Findings {
+/** What a result says about workers. `isTimeUp`: healthy ones have had all the time that they need to return. Pure. */
+export function judgeWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readonly isTimeUp: boolean }): Findings {
   const sorted = all.toSorted((a, b) => a.name.localeCompare(b.name));
   const groups = Object.groupBy(sorted, (seen) => {
-    if (isStuck(seen)) return "stuck";
+    if (isAwaited(seen)) return isTimeUp ? "stuck" : "notAwaited";
     if (areBack(seen)) return seen.cutOff > 0 ? "seemBack" : "back";
-    return seen.cutOff > 0 ? "doubtful" : "unseen";
+    return seen.isPaused ? "paused" : "unseen";
   });
   const note = (some: readonly SeenWorkers[] | undefined, text: (names: string) => string): string[] =>
     some ? [text(consumerNames(some))] : [];
@@ -44,25 +41,28 @@ export function judgeWorkers(all: readonly SeenWorkers[]): Findings {
     notes: [
       ...note(groups.back, (names) => `a worker is back at ${names}`),
       ...note(groups.unseen, (names) => `no worker is back yet at ${names}; check again in a minute`),
+      ...note(groups.paused, (names) => `no worker was awaited at the paused ${names}`),
       ...note(
         groups.seemBack,
         (names) => `pulls of ${names} were cut off; a worker is back, but if there are several, check each`,
       ),
       ...note(
-        groups.doubtful,
-        (names) => `pulls of ${names} were cut off; restart the workers that take no messages within a minute`,
+        groups.notAwaited,
+        (names) =>
+          `the workers of ${names} were not seen to return; restart those that take no messages within a minute`,
       ),
     ],
   };
 }
 
 function stuckFault({ name, cutOff, isActive }: SeenWorkers): Fault {
-  const cut = `the swap cut off ${countText(cutOff, "pull")} of consumer "${name}"`;
-  const why = "They can hang until their pulls time out, or for good.";
   return isActive
     ? {
-        text: `${cut}, and not all workers were seen to return`,
-        hint: `Restart all its workers, because the server does not say which are back. ${why}`,
+        text: `the swap cut off ${countText(cutOff, "pull")} of consumer "${name}", and not all workers were seen to return`,
+        hint: "Restart all its workers, because the server does not say which are back.",
       }
-    : { text: `${cut}, and no worker is back`, hint: `Restart its workers. ${why}` };
+    : {
+        text: `no worker has returned to consumer "${name}" within a minute`,
+        hint: "Restart its workers. Some clients stop or hang when a swap ends their pulls.",
+      };
 }

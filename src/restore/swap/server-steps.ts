@@ -12,6 +12,7 @@ import { type Findings, joinFindings } from "../plan/fault.ts";
 import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import { awaitQuorum, replicaLag, replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { executeRestore } from "../send/execute-restore.ts";
 import { addReplicas } from "../send/scale-up.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
@@ -60,7 +61,7 @@ export class ServerSteps implements SwapSteps {
   }
 
   /** Call it once the stream is open. Returns what people should know of its clients and its origins. Never throws. */
-  async lookAround(): Promise<Findings> {
+  async lookAround(): Promise<Findings & { readonly workers?: WorkerWatch | undefined }> {
     const { entry, work } = this.order;
     const { api } = this.#job.session;
     const origins =
@@ -68,7 +69,10 @@ export class ServerSteps implements SwapSteps {
         ? []
         : [releaseOrigins(uncancelled(this.#context), api, entry.config), resumeMirrorOfQueue(api, entry.config)];
     const notes = (await Promise.all(origins)).flat();
-    return joinFindings([await this.#workers.awaitReturn(), { notes }, this.#kept, this.#checked]);
+    const found = joinFindings([{ notes }, this.#kept, this.#checked]);
+    // An error cannot be completed later, and must not hold up other streams.
+    if (hasGivenUp(this.facts)) return joinFindings([await this.#workers.watchBriefly(), found]);
+    return { ...found, workers: this.#workers.watch() };
   }
 
   get order(): SwapOrder {

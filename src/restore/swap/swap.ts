@@ -3,8 +3,9 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
-import { type Fault, joinFindings, notesWithFaults } from "../plan/fault.ts";
+import { type Fault, notesWithFaults } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { WorkerWatch } from "../plan/worker-watch.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import type { SwapAim } from "./next-step.ts";
 import { runSwap } from "./run-swap.ts";
@@ -31,6 +32,7 @@ export interface Swapped {
   /** What people should know of the stream's clients and origins. */
   readonly notes: readonly string[];
   readonly faults: readonly Fault[];
+  readonly workers: WorkerWatch | undefined;
 }
 
 /**
@@ -72,7 +74,7 @@ export class Swap {
     const end = await runSwap(this.#context, steps, aim);
     const endedAt = clockOf(this.#context).now();
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
-    const { notes, faults } = isOpen ? await steps.lookAround() : joinFindings([]);
+    const { notes = [], faults = [], workers } = isOpen ? await steps.lookAround() : {};
     if (end !== "done")
       throw end === "given-up" ? await this.#givenUp(notesWithFaults({ notes, faults })) : this.#stopped();
     const { facts, info } = steps;
@@ -83,6 +85,7 @@ export class Swap {
       endedAt,
       notes,
       faults,
+      workers,
       sent: allOf(since(facts, "planned"), "restored").at(-1)?.done,
       deleted: takenStreams(facts).map((taken) => ({ taken, consumers: deleted.get(taken) ?? [] })),
       blockedAt: allOf(facts, "blocked").find(({ isTight, stream }) => isTight || stream.isMirror)?.at,

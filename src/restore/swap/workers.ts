@@ -23,6 +23,7 @@ import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Fault, type Findings, joinFindings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { WorkerWatch } from "../plan/worker-watch.ts";
 import {
   canBeKept,
   consumersInUse,
@@ -32,7 +33,7 @@ import {
   thresholdLimit,
   withWorkers,
 } from "../plan/workers-in-use.ts";
-import { areBack, isStuck, judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
+import { areBack, isAwaited, judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
 import { keptMs } from "./keep-at-origins.ts";
 
 const atOnce = 16;
@@ -43,7 +44,7 @@ const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
 /** By stream and consumer. One swap may take a stream away, and a later one over the same connection bring it back. */
 const seenOver = new WeakMap<JetStreamApi, Map<string, Map<string, SeenWorkers>>>();
 
-const unseen = { pullsBefore: 0, cutOff: 0, wasHeld: false, pullsAfter: 0, isActive: false };
+const unseen = { pullsBefore: 0, cutOff: 0, pullsAfter: 0, isActive: false, isPaused: false };
 
 async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, config: ConsumerConfig): Promise<void> {
   const action = isAtLeast(api.serverVersion, 2, 10) ? "update" : undefined;
@@ -68,6 +69,8 @@ export class Workers {
   readonly #faults: Fault[] = [];
   /** The deliveries of each consumer when it was released, or at the first look after that. */
   #released = new Map<string, number>();
+  /** The consumers at which no worker at all has shown since then. */
+  readonly #idle = new Map<string, ConsumerInfo>();
 
   constructor(context: EventContext<StreamRestoreEvent>, api: JetStreamApi, stream: string) {
     this.#context = context;
@@ -98,8 +101,7 @@ export class Workers {
     const all = await this.#list();
     const now = clockOf(this.#context).now();
     const used = new Set(withWorkers(all, now));
-    for (const { name, num_waiting } of all.filter((one) => used.has(one.name)))
-      this.#note(name, ({ pullsBefore }) => ({ pullsBefore: Math.max(pullsBefore, num_waiting) }));
+    for (const one of all) if (used.has(one.name)) this.#notePulls(one.name, one.push_bound ? 1 : one.num_waiting);
     const keptNs = Math.min(keptMs * 1e6, thresholdLimit(config));
     const inUse = consumersInUse(all, now).filter((one) => !tried.has(one.name) && canBeKept(one, config));
     if (inUse.length === 0) return false;
@@ -115,6 +117,8 @@ export class Workers {
       const now = await this.#ask(one.name);
       if (now?.num_waiting === 0) return;
       waiting.push(one);
+      // A worker under load may have been between two pulls when the consumers were listed.
+      this.#notePulls(one.name, now?.num_waiting ?? 0);
       // A leader that steps down ends its pulls with an answer that no client takes as final.
       if (now?.cluster?.replicas?.length)
         await api.request(`CONSUMER.LEADER.STEPDOWN.${this.#stream}.${one.name}`).catch(ignoring());
@@ -143,10 +147,10 @@ export class Workers {
    */
   noteDeletion(all: readonly ConsumerInfo[]): void {
     for (const { name, num_waiting, config } of all.filter((one) => isReader(one) && one.num_waiting > 0)) {
-      this.#note(name, ({ cutOff, wasHeld }) => ({
-        cutOff: Math.max(cutOff, num_waiting),
-        wasHeld: wasHeld || (isHeld(config) && !this.#hurried.has(name)),
-      }));
+      this.#notePulls(name, num_waiting);
+      // Without a full hold these are ordinary pulls, which had no time to end.
+      if (isHeld(config) && !this.#hurried.has(name))
+        this.#note(name, ({ cutOff }) => ({ cutOff: Math.max(cutOff, num_waiting) }));
     }
     const streams = seenOver.get(this.#api) ?? new Map();
     seenOver.set(this.#api, streams.set(this.#stream, this.#seen));
@@ -177,51 +181,84 @@ export class Workers {
   }
 
   /**
-   * Looks which workers have returned to the open stream. It waits for those whose consumers would expire, and then gives
-   * these their own `inactive_threshold` back. Never throws.
+   * Begins to watch the open stream until its workers are back. Undefined if there is nothing to find. `isBrief`: it waits
+   * only for the workers of consumers that would expire, which get their own `inactive_threshold` back then.
    */
-  async awaitReturn(): Promise<Findings> {
+  watch({ isBrief = false } = {}): WorkerWatch | undefined {
     seenOver.get(this.#api)?.delete(this.#stream);
     const seen = this.#seen;
-    /** The consumers at which no worker at all has shown. */
-    const idle = new Map<string, ConsumerInfo>();
-    const areAllBack = (): boolean => [...seen.values()].every(areBack);
-    const look = async (): Promise<boolean> => {
-      const listed = areAllBack() ? undefined : await this.#api.consumers(this.#stream).catch(ignoring());
-      const names = listed && new Set([...listed.consumers.map(({ name }) => name), ...listed.missing]);
-      // A client may delete its consumer at any time.
-      for (const name of seen.keys()) if (names?.has(name) === false && seen.delete(name)) idle.delete(name);
-      for (const one of listed?.consumers.filter(({ name }) => seen.has(name)) ?? []) {
-        if (await this.#noteReturn(one)) idle.delete(one.name);
-        else idle.set(one.name, one);
-      }
-      return areAllBack();
+    if (seen.size === 0 && this.#faults.length === 0) return undefined;
+    const context = uncancelled(this.#context);
+    const end = clockOf(context).monotonic() + timings.workersReturn.withinMs;
+    const leftMs = (): number => end - clockOf(context).monotonic();
+    let isStopped = false;
+    const expiring = (): readonly ConsumerInfo[] => [...this.#idle.values()].filter(isShortLived);
+    const awaited = (): readonly SeenWorkers[] => {
+      if (isStopped || this.#context.signal?.aborted || this.#api.connection.isClosed()) return [];
+      const kept = new Set(expiring().map(({ name }) => name));
+      return [...seen.values()].filter((one) => kept.has(one.name) || (!isBrief && isAwaited(one)));
     };
-    const expiring = (): readonly ConsumerInfo[] => [...idle.values()].filter(isShortLived);
-    await until(uncancelled(this.#context), timings.clientsReturn, look);
-    if (expiring().length > 0) {
-      this.#tell(
-        `waiting up to ${timings.workersReturn.withinMs / 1000} s for the workers of ${consumerNames(expiring())}`,
-      );
-      const areSafe = async (): Promise<boolean> => (await look()) || expiring().length === 0;
-      // The stream is complete, so Ctrl-C only ends the wait.
-      await until(this.#context, timings.workersReturn, areSafe).catch(() => {});
-    }
-    const kept = new Set(expiring().map(({ name }) => name));
-    const judged = judgeWorkers([...seen.values()].filter((one) => isStuck(one) || !kept.has(one.name)));
-    return joinFindings([{ faults: this.#faults }, judged, { faults: expiring().map(stillKept) }]);
+    const look = (): Promise<void> => this.#look();
+    const quickOnes = until(context, timings.clientsReturn, look, () => [...seen.values()].every(areBack));
+    const find = async (): Promise<Findings> => {
+      await quickOnes;
+      const isOver = (): boolean => awaited().length === 0;
+      if (!isOver()) await until(context, { ...timings.workersReturn, withinMs: leftMs() }, look, isOver);
+      const isTimeUp = leftMs() <= 0;
+      const kept = new Set(expiring().map(({ name }) => name));
+      const judged = [...seen.values()].filter((one) => !kept.has(one.name) || isAwaited(one));
+      const faults = expiring().map(stillKept);
+      return joinFindings([{ faults: this.#faults }, judgeWorkers(judged, { isTimeUp }), { faults }]);
+    };
+    return {
+      findings: find(),
+      waitsFor: async () => {
+        await quickOnes;
+        if (awaited().length === 0 || leftMs() <= 0) return undefined;
+        const what = `waiting up to ${Math.ceil(leftMs() / 1000)} s for the workers of ${consumerNames(awaited())}`;
+        return `the stream is open; ${what}, which is safe to interrupt`;
+      },
+      stop: () => {
+        isStopped = true;
+      },
+    };
   }
 
-  /** Returns whether any worker has shown. The first one ends the keeping. */
-  async #noteReturn(one: ConsumerInfo): Promise<boolean> {
+  /** A brief {@link watch} to its end, for a swap that has not gone through. Never throws. */
+  async watchBriefly(): Promise<Findings> {
+    const watch = this.watch({ isBrief: true });
+    const text = await watch?.waitsFor();
+    if (text) this.#tell(text);
+    return (await watch?.findings) ?? joinFindings([]);
+  }
+
+  async #look(): Promise<void> {
+    const listed = await this.#api.consumers(this.#stream).catch(() => undefined);
+    if (!listed) return;
+    const names = new Set([...listed.consumers.map(({ name }) => name), ...listed.missing]);
+    // A client may delete its consumer at any time.
+    for (const name of this.#seen.keys()) if (!names.has(name) && this.#seen.delete(name)) this.#idle.delete(name);
+    for (const one of listed.consumers) if (this.#seen.has(one.name)) await this.#noteReturn(one);
+  }
+
+  /** The first worker that shows ends the keeping. */
+  async #noteReturn(one: ConsumerInfo): Promise<void> {
     const { name, num_waiting, delivered, config } = one;
     const before = this.#released.get(name) ?? delivered.consumer_seq;
     this.#released.set(name, before);
     const wasActive = this.#seen.get(name)?.isActive;
     const isActive = wasActive || isListening(one) || delivered.consumer_seq > before;
-    this.#note(name, ({ pullsAfter }) => ({ pullsAfter: Math.max(pullsAfter, num_waiting), isActive }));
-    if (isActive && !wasActive && isKept(config)) await this.#setBack(one, withoutHold(config)).catch(ignoring());
-    return isActive;
+    const isPaused = one.paused === true;
+    this.#note(name, ({ pullsAfter }) => ({ pullsAfter: Math.max(pullsAfter, num_waiting), isActive, isPaused }));
+    if (isActive) this.#idle.delete(name);
+    else this.#idle.set(name, one);
+    // The stream is no longer locked, so a hold may be that of another swap.
+    if (isActive && !wasActive && isKept(config) && !isHeld(config))
+      await this.#setBack(one, withoutHold(config)).catch(() => {});
+  }
+
+  #notePulls(name: string, pulls: number): void {
+    this.#note(name, ({ pullsBefore }) => ({ pullsBefore: Math.max(pullsBefore, pulls) }));
   }
 
   #note(name: string, change?: (seen: SeenWorkers) => Partial<SeenWorkers>): void {
@@ -285,5 +322,5 @@ export async function releaseHeld(
   const workers = new Workers(context, api, stream);
   workers.expectHeld();
   await workers.release(options);
-  return await workers.awaitReturn();
+  return await workers.watchBriefly();
 }

@@ -2,6 +2,7 @@ import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
+import { watchOf } from "../../../restore/job/await-workers.ts";
 import type { SharedByCalls } from "../../../restore/job/run-options.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { deliveryLines, moveText } from "../../../restore/merge/report/move-lines.ts";
@@ -13,7 +14,7 @@ import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import {
   type RestoreStreamsOptions,
-  restoreStreams,
+  restoreWithoutWaiting,
   type StreamRestoreResult,
 } from "../../../restore/restore-streams.ts";
 import { releaseOrigins } from "../../../restore/swap/keep-at-origins.ts";
@@ -70,7 +71,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       return {
         evidence: [...evidence, ...notes.map((text) => warningMark + text)],
         loss: lossOf(context, result, sources),
-        checks: faultChecks(context, result),
+        checks: faultChecks(keyOf(context), result),
       };
     }
     target = await observeAgain(context);
@@ -87,7 +88,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   const skipped = known && skippedText(known, { by: renumbered?.by, moved: moved?.moves.map(({ name }) => name) });
   const evidence = [...evidenceOf(result, backup), ...(skipped ? [warningMark + skipped] : []), ...safety.evidence];
   const loss = lossOf(context, result, sources);
-  const checks = faultChecks(context, result);
+  const checks = faultChecks(keyOf(context), result);
   const hadStub = newer !== null || Boolean(unfinished?.saved.length);
   if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss, checks };
   // What it has copied again has taken the place of the backup's messages, which is no loss.
@@ -97,9 +98,8 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   return { evidence, loss, checks: [...checks, ...repeats] };
 }
 
-/** No later plan shows what is wrong around a restored stream, such as a worker that hangs. */
-function faultChecks(context: StepContext, result: StreamRestoreResult | undefined): readonly ManualCheck[] {
-  const key = keyOf(context);
+/** No later plan shows what is wrong around a restored stream, such as a worker that hangs. Pure. */
+export function faultChecks(key: string, result: StreamRestoreResult | undefined): readonly ManualCheck[] {
   const { faults = [] } = result?.status === "restored" ? result.done.outcome : {};
   return faults.map(({ text, hint }, at) => ({ step: `ask:fault-${at + 1}:${key}`, text: `${key}: ${text}`, hint }));
 }
@@ -116,7 +116,7 @@ async function restore(
   const isAllowed = replicas !== null && (!shared.target || allowsReplicas(shared.target.account, replicas));
   const origins = (await sources[0]?.describe(context.signal))?.config.sources ?? [];
   noteOriginsElsewhere(context, origins);
-  const [result] = await restoreStreams(accountOf(context), {
+  const [result] = await restoreWithoutWaiting(accountOf(context), {
     sources,
     choices: {
       ...context.choices,
@@ -146,6 +146,7 @@ async function restore(
       if (event.kind === "replicating") context.say("proven on its leader; the other replicas are catching up");
     },
   });
+  if (result && watchOf(result)) context.watched?.push({ ...result, stream: keyOf(context) });
   return result;
 }
 

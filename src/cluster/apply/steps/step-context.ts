@@ -6,6 +6,7 @@ import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { RestoreLog } from "../../../restore/job/restore-log.ts";
+import type { StreamRestoreResult } from "../../../restore/job/restore-result.ts";
 import type { SwapJournal } from "../../../restore/journal/swap-journal.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
@@ -41,6 +42,8 @@ export interface StepContext extends Context {
   readonly sessionOf?: ((account: string) => Session | undefined) | undefined;
   /** Records the account's restores in the repository. */
   readonly restoreLog?: RestoreLog | undefined;
+  /** Gets the restores whose workers the recovery awaits at its end, each under the key of its stream. */
+  readonly watched?: StreamRestoreResult[] | undefined;
   /** The account's state before this group of steps began. */
   readonly target?: (() => Promise<RestoreTarget>) | undefined;
   /** Records facts in the ledger before a step makes them invisible to the next run. */

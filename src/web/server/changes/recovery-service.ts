@@ -189,6 +189,7 @@ function stepReporter(job: RunningJob): (event: RecoveryEvent) => void {
       show();
     } else if (event.kind === "waiting") show(`Waiting: ${event.step.why}`);
     else if (event.kind === "looking") show("Looking at the cluster");
+    else if (event.kind === "notice") show(event.text);
     else if (event.kind === "changed") show(event.changes.join("; "));
   };
 }

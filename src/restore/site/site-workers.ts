@@ -1,0 +1,42 @@
+import type { EventContext } from "../../system/context.ts";
+import { awaitWorkers, watchOf, withWorkersSeen } from "../job/await-workers.ts";
+import type { StreamRestoreResult } from "../job/restore-result.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { outcomeOf } from "./run-step.ts";
+import type { SiteStreamResult } from "./site-run.ts";
+
+/** Holds the results of a site's restore back until they can say what became of their workers. */
+export class SiteWorkers {
+  readonly #onResult: (result: SiteStreamResult) => void;
+  /** Under the names that people know, which have the account. */
+  readonly #watched: StreamRestoreResult[] = [];
+  readonly #seen = new Map<string, Promise<SiteStreamResult>>();
+
+  constructor(onResult: (result: SiteStreamResult) => void) {
+    this.#onResult = onResult;
+  }
+
+  add(result: SiteStreamResult): void {
+    const { key, name, detail, safetySnapshot } = result;
+    if (!detail || !watchOf(detail)) {
+      this.#onResult(result);
+      return;
+    }
+    this.#watched.push({ ...detail, stream: name });
+    const complete = async (): Promise<SiteStreamResult> => {
+      const seen = { ...result, ...outcomeOf(await withWorkersSeen(detail), safetySnapshot) };
+      this.#onResult(seen);
+      return { ...seen, detail: undefined };
+    };
+    this.#seen.set(key, complete());
+  }
+
+  /** Waits as `awaitWorkers` does, and completes the results. */
+  async end(
+    context: EventContext<StreamRestoreEvent>,
+    results: readonly SiteStreamResult[],
+  ): Promise<SiteStreamResult[]> {
+    await awaitWorkers(context, this.#watched);
+    return await Promise.all(results.map((one) => this.#seen.get(one.key) ?? one));
+  }
+}
