@@ -18,8 +18,8 @@ import { createConsumer, createStream, purgeStream } from "../support/stream-set
 import { UndoScene } from "../support/undo-scene.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
-// Each story waits for the whole hold.
-describe("a pull that outlasts the hold", { concurrency: 5 }, () => {
+// Each story waits for the whole hold, or for its workers, or for both.
+describe("a worker that hangs", { concurrency: 8 }, () => {
   for (const [version, command] of [
     ["2.10", "undo S --yes"],
     ["2.15", "restore latest S --if-exists replace"],
@@ -34,9 +34,45 @@ describe("a pull that outlasts the hold", { concurrency: 5 }, () => {
       await pullEndlessly(stage.nc, "S", "tasks");
       const said = await stage.expect(3, ...command.split(" "), "--safety-dir", stage.path("safety"));
       assert.match(said, /pulls of consumer "tasks" still wait, and will be cut off/);
-      assert.match(said, /WRONG: the swap cut off 1 pull of consumer "tasks", and no worker is back/);
+      assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
     });
   }
+
+  it("MG-56: is a fault of a replicated consumer, whose pull ends in the hold", async () => {
+    await using stage = await UndoStage.start({ version: "2.15", size: 3 });
+    await purged(stage, "S");
+    await createConsumer(stage.nc, "S", { durable_name: "tasks" });
+    await pullEndlessly(stage.nc, "S", "tasks");
+    const said = await stage.expect(3, "undo", "S", "--yes");
+    assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
+    assert.doesNotMatch(said, /cut off/);
+  });
+
+  it("MG-56: is a fault of the restore of a site, which does not wait account by account", async () => {
+    const accounts = ["SHOP", "BANK"];
+    await using story = await SiteStory.start({ accounts });
+    for (const account of accounts) await addStream(story.site, `${account}/S`, 5);
+    await story.backUp();
+    for (const account of accounts) {
+      const nc = await story.site.connect(account);
+      await purgeStream(nc, "S");
+      await createConsumer(nc, "S", { durable_name: "work", deliver_subject: "to" });
+      const client = nc.subscribe("to", { callback: () => {} });
+      nc.subscribe("$JS.API.STREAM.DELETE.S", { max: 1, callback: () => client.unsubscribe() });
+      await eventually(async () => assert.ok((await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work")).push_bound));
+    }
+    const { stdout, stderr } = await story.restore(3, "--yes", "--if-exists", "merge", "--parallel", "1");
+    assert.equal(stderr.match(/the stream is open; waiting/g)?.length, 2, stderr);
+    assert.match(stdout, /no worker has returned to consumer "work"/);
+  });
+
+  it("MG-58: is not looked for at a paused consumer", async () => {
+    await using stage = await UndoStage.start({ version: "2.15" });
+    await purged(stage, "S");
+    await createConsumer(stage.nc, "S", { durable_name: "tasks", pause_until: "2100-01-01T00:00:00Z" });
+    await pullEndlessly(stage.nc, "S", "tasks");
+    assert.match(await stage.expect(0, "undo", "S", "--yes"), /no worker was awaited at the paused consumer "tasks"/);
+  });
 
   it("MG-57: is not hidden by another worker of its consumer, and is among the faults of the JSON", async () => {
     await using stage = await UndoStage.start({ version: "2.15" });
@@ -70,7 +106,7 @@ describe("a pull that outlasts the hold", { concurrency: 5 }, () => {
     await createConsumer(stage.nc, "COPY", { durable_name: "tasks", deliver_policy: "new" });
     await pullEndlessly(stage.nc, "COPY", "tasks");
     const said = await stage.expect(3, "restore", "latest", "--if-exists", "merge", "--yes");
-    assert.match(said, /WRONG: the swap cut off 1 pull of consumer "tasks"/);
+    assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
   });
 
   it("MG-56, MG-59: is left for a person by cluster apply, which warns before it merges", async () => {
@@ -91,7 +127,7 @@ describe("a pull that outlasts the hold", { concurrency: 5 }, () => {
     const run = await runRelight(on.directory, ["cluster", "apply", "--if-exists", "merge", ...flags, ...places]);
     assert.equal(run.code, 3, run.stdout + run.stderr);
     assert.match(run.stderr, /WARNING: .*stop the workers first.*: done/s);
-    assert.match(run.stdout, /Left for a person:\n.*S: the swap cut off 1 pull of consumer "tasks".*\n +Restart its/);
+    assert.match(run.stdout, /Left for a person:\n.*S: no worker has returned to consumer "tasks".*\n +Restart its/);
   });
 });
 

@@ -38,7 +38,7 @@ describe("the surroundings of an undo", () => {
       own.nc.subscribe("slow", { callback: () => {} });
       own.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.slow", JSON.stringify({ batch: 1, expires: 9e9 }), { reply: "slow" });
       await eventually(async () => assert.equal((await jsRequest(own.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
-      const printed = await own.expect(0, "undo", "S", "--yes");
+      const printed = await own.withoutWaiting("undo", "S", "--yes");
       assert.match(printed, /a worker is back at consumer "work"/);
       assert.doesNotMatch(printed, /the server deletes/);
       await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [[...newer, ...old], 0]));
@@ -65,7 +65,7 @@ describe("the surroundings of an undo", () => {
       own.nc.publish(`$JS.API.CONSUMER.MSG.NEXT.S.${name}`, JSON.stringify({ batch: 1, expires }), { reply: "worker" });
     pull("early", 8e9);
     own.nc.subscribe("$JS.API.CONSUMER.INFO.S.early", { max: 1, callback: () => pull("late", 12e9) });
-    await own.expect(0, "undo", "S", "--yes");
+    await own.withoutWaiting("undo", "S", "--yes");
     assert.ok(!answers.includes("Consumer Deleted"), answers.join());
   });
 
