@@ -154,7 +154,7 @@ describe("the surroundings of an undo", () => {
     const pull = JSON.stringify({ batch: 1, expires: 60e9 });
     const waiting = stage.nc.subscribe("edited.pull");
     stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.EDITED.work", pull, { reply: "edited.pull" });
-    const undoing = stage.expect(0, "undo", "EDITED", "--yes");
+    const undoing = stage.withoutWaiting("undo", "EDITED", "--yes");
     await eventually(async () => assert.equal((await consumerOf("EDITED")).config.max_expires, 1e6), 10);
     const config = { ...(await consumerOf("EDITED")).config, description: "billing" };
     await jsRequest(stage.nc, "CONSUMER.CREATE.EDITED.work", { stream_name: "EDITED", config, action: "update" });
@@ -285,7 +285,7 @@ describe("the surroundings of an undo", () => {
     // The hold lasts as long as this pull waits.
     const waiting = stage.nc.subscribe("held");
     stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.HELD.work", JSON.stringify({ batch: 9 }), { reply: "held" });
-    const undoing = stage.expect(0, "undo", "HELD", "--yes");
+    const undoing = stage.withoutWaiting("undo", "HELD", "--yes");
     await eventually(async () => assert.equal((await consumerOf("HELD")).config.max_expires, 1e6), 10);
     await stage.publish("EARLY.new", "new", 1);
     // A message from the last half second before the block is reported too, and a slow answer widens that margin.
