@@ -75,6 +75,18 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
   ]);
 }
 
+/** The list with the notes that results have got since it was made. They come before the held snapshots. Pure. */
+export function withLaterNotes(
+  listed: readonly Remainder[],
+  results: readonly Pick<SiteStreamResult, "name" | "notes">[],
+): Remainder[] {
+  const later = results.flatMap(({ name, notes }) =>
+    notes.map((text): Finding => ({ code: "warning", about: name, text })),
+  );
+  const { held = [], others = [] } = Object.groupBy(listed, ({ code }) => (code === "held" ? "held" : "others"));
+  return [...others, ...joined(later), ...held];
+}
+
 /** What the old site had, and no plan brings back. Pure. */
 export const listLeftOut = ({ leftOut }: PlannedSite): Remainder[] => joined(leftOut);
 

@@ -135,8 +135,7 @@ export async function restoreAllAccounts(
     if (event.kind === "notice") onEvent({ kind: "notice", text: `${event.stream}: ${event.text}` });
   };
   return {
-    ...restored,
-    results: await workers.end({ signal, onEvent: tell }, restored.results),
+    ...(await workers.end({ signal, onEvent: tell }, restored)),
     lost,
     late,
     isPartial,

@@ -2,6 +2,8 @@ import type { EventContext } from "../../system/context.ts";
 import { awaitWorkers, watchOf, withWorkersSeen } from "../job/await-workers.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { withLaterNotes } from "./list-remainders.ts";
+import type { RestoredSite } from "./restored-site.ts";
 import { outcomeOf } from "./run-step.ts";
 import type { SiteStreamResult } from "./site-run.ts";
 
@@ -31,12 +33,14 @@ export class SiteWorkers {
     this.#seen.set(key, complete());
   }
 
-  /** Waits as `awaitWorkers` does, and completes the results. */
-  async end(
-    context: EventContext<StreamRestoreEvent>,
-    results: readonly SiteStreamResult[],
-  ): Promise<SiteStreamResult[]> {
+  /** Waits as `awaitWorkers` does, and completes what the restore has returned. */
+  async end(context: EventContext<StreamRestoreEvent>, restored: RestoredSite): Promise<RestoredSite> {
     await awaitWorkers(context, this.#watched);
-    return await Promise.all(results.map((one) => this.#seen.get(one.key) ?? one));
+    const results = await Promise.all(restored.results.map((one) => this.#seen.get(one.key) ?? one));
+    const later = results.map(({ name, notes }, at) => ({
+      name,
+      notes: notes.filter((text) => !restored.results[at]?.notes.includes(text)),
+    }));
+    return { ...restored, results, remainders: withLaterNotes(restored.remainders, later) };
   }
 }
