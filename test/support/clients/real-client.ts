@@ -1,14 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { readFile, rename } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { runGo } from "../../../src/drill/servers/fetch-from-go.ts";
-import { runProgram } from "../../../src/drill/servers/run-program.ts";
-import { serverCache } from "../../../src/drill/servers/server-cache.ts";
-import { FileLock } from "../../../src/system/files/file-lock.ts";
+import { cached, pythonPackages } from "./cached.ts";
 
 /** The official clients, each in a small program that uses its default options. */
 export const clientKinds = [
@@ -90,9 +87,7 @@ async function programOf(language: string | undefined): Promise<{ command: strin
     return { command: [process.execPath, "--disable-warning=ExperimentalWarning", join(here, "client.ts")] };
   }
   if (language === "py") {
-    const install = (target: string): Promise<unknown> =>
-      runProgram("python3", ["-m", "pip", "install", "--quiet", "--target", target, natsPy], { timeoutMs: 600_000 });
-    return { command: ["python3", join(here, "client.py")], env: { PYTHONPATH: await cached(natsPy, install) } };
+    return { command: ["python3", join(here, "client.py")], env: { PYTHONPATH: await pythonPackages(natsPy) } };
   }
   const source = join(here, "go");
   const hash = createHash("sha256");
@@ -102,23 +97,4 @@ async function programOf(language: string | undefined): Promise<{ command: strin
   const build = (target: string): Promise<unknown> =>
     runGo(["build", ...flags, "-o", target, "."], source, { ...process.env, CGO_ENABLED: "0" });
   return { command: [await cached(`go-${hash.digest("hex").slice(0, 12)}`, build)] };
-}
-
-const making = new Map<string, Promise<string>>();
-
-/** Makes a file or a directory in the project's cache, unless it is there. */
-function cached(name: string, make: (target: string) => Promise<unknown>): Promise<string> {
-  const provide = async (): Promise<string> => {
-    const path = join(dirname(await serverCache(process.env)), "clients", name);
-    // Several test files begin together, and each would compile the same program.
-    await using _lock = await FileLock.take(`${path}.lock`, { waitMs: 1_800_000, what: `the client ${name}` });
-    if (existsSync(path)) return path;
-    const partial = `${path}.${process.pid}.partial`;
-    await make(partial);
-    await rename(partial, path);
-    return path;
-  };
-  const made = making.get(name) ?? provide();
-  making.set(name, made);
-  return made;
 }
