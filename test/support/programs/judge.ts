@@ -1,0 +1,109 @@
+// The verdict on one program after one event. It imports nothing. Times are in ms since the epoch.
+
+/** A job that the server, or for Litestream the database, has acknowledged. */
+export interface Job {
+  readonly name: string;
+  readonly sentAt: number;
+  readonly acceptedAt: number;
+}
+
+/** One time that the program has done a job. */
+export interface Run {
+  readonly name: string;
+  readonly at: number;
+}
+
+export interface Period {
+  readonly from: number;
+  readonly until: number;
+}
+
+/** A period whose jobs Relight has reported as lost. */
+export interface Gap extends Period {
+  /** Infinity if Relight has said that the number is unknown. */
+  readonly messages: number;
+}
+
+export interface Evidence {
+  readonly jobs: readonly Job[];
+  /** Oldest first. */
+  readonly runs: readonly Run[];
+  /** When the last backup before the event began. It has every job that was accepted earlier. */
+  readonly backedUpAt: number;
+  /** From the operator's first command until the end of the last step that Relight asked for. */
+  readonly recovery: Period;
+  readonly gaps: readonly Gap[];
+  /** How many messages the plans said may or will be delivered again. */
+  readonly announcedRepeats: number;
+  /** The alarms that the operator found after the event. */
+  readonly alarms: readonly string[];
+  readonly mayAlarm: boolean;
+  /** The alarms that a last backup and the status still show. */
+  readonly openAlarms: readonly string[];
+}
+
+export interface Verdict {
+  /** Empty if all is well. */
+  readonly faults: readonly string[];
+  /** Jobs that were not done, and that Relight has reported as lost. */
+  readonly excused: number;
+  readonly repeats: number;
+}
+
+/** The jobs that are not done, and that no report excuses. */
+export function owedJobs(evidence: Pick<Evidence, "jobs" | "runs" | "gaps" | "backedUpAt" | "recovery">): Job[] {
+  const { gaps, backedUpAt, recovery } = evidence;
+  const isExcused = ({ sentAt, acceptedAt }: Job): boolean =>
+    acceptedAt >= backedUpAt &&
+    sentAt <= recovery.until &&
+    gaps.some(({ from, until }) => acceptedAt >= from && sentAt <= until);
+  return undone(evidence).filter((job) => !isExcused(job));
+}
+
+function undone({ jobs, runs }: Pick<Evidence, "jobs" | "runs">): Job[] {
+  const done = new Set(runs.map(({ name }) => name));
+  return jobs.filter(({ name }) => !done.has(name));
+}
+
+/** What the event itself repeats before the operator comes is not Relight's doing. */
+function repeatsOf({ runs, recovery }: Evidence): Run[] {
+  const seen = new Set<string>();
+  const again: Run[] = [];
+  for (const run of runs) {
+    if (seen.has(run.name) && run.at >= recovery.from) again.push(run);
+    seen.add(run.name);
+  }
+  return again;
+}
+
+function workFaults(evidence: Evidence, owed: readonly Job[]): string[] {
+  const isNew = ({ sentAt }: Job): boolean => sentAt > evidence.recovery.until;
+  const fresh = evidence.jobs.filter(isNew).length;
+  if (fresh === 0) return ["no job was accepted after the recovery"];
+  return owed.filter(isNew).length === fresh ? [`none of the ${fresh} jobs that came after the recovery was done`] : [];
+}
+
+const some = (all: readonly { readonly name: string }[]): string =>
+  all.length === 1 ? `${all[0]?.name}` : `from ${all[0]?.name} to ${all.at(-1)?.name}`;
+
+export function judge(evidence: Evidence): Verdict {
+  const { jobs, gaps, backedUpAt, announcedRepeats, alarms, mayAlarm, openAlarms } = evidence;
+  const owed = owedJobs(evidence);
+  const backedUp = owed.filter(({ acceptedAt }) => acceptedAt < backedUpAt).length;
+  const excused = undone(evidence).length - owed.length;
+  const reported = gaps.reduce((sum, { messages }) => sum + messages, 0);
+  const repeats = repeatsOf(evidence);
+  const faults = [
+    ...workFaults(evidence, owed),
+    ...(owed.length > 0
+      ? [`${owed.length} of ${jobs.length} jobs were not done (${some(owed)}); ${backedUp} of them are in the backup`]
+      : []),
+    ...(excused > reported ? [`${excused} jobs are lost, and the result said ${reported}`] : []),
+    ...(repeats.length > announcedRepeats
+      ? [`${repeats.length} jobs were done again (${some(repeats)}), and the plan said ${announcedRepeats}`]
+      : []),
+    ...(mayAlarm ? [] : alarms.map((text) => `false alarm: ${text}`)),
+    ...openAlarms.map((text) => `still open: ${text}`),
+  ];
+  return { faults, excused, repeats: repeats.length };
+}

@@ -1,0 +1,83 @@
+import type { StatusJson } from "../../../src/results/status-json.ts";
+import { type RelightRun, summaryOf } from "../relight-process.ts";
+import type { Transcript } from "../three-servers/transcript.ts";
+import { type Handwork, handworkIn, recoveriesIn } from "./wording.ts";
+
+/** More than this for one event is a dead end. */
+const mostCommands = 8;
+
+export interface Desk {
+  readonly transcript: Transcript;
+  /** Runs a command line in a shell. */
+  paste(line: string): Promise<RelightRun>;
+  readonly hands: Readonly<Record<Handwork, () => Promise<void>>>;
+}
+
+/** Looks with `backup`, `status` and `undo`, pastes the commands that Relight prints, and restarts only what it names. */
+export class Operator {
+  /** The commands that were to change something, and what they printed. */
+  readonly typed = new Map<string, string>();
+  readonly handwork: Handwork[] = [];
+  /** When the last backup before the event began. */
+  backedUpAt = 0;
+  /** When the operator first changed something, or else first looked. */
+  beganAt: number | undefined;
+  readonly #desk: Desk;
+
+  constructor(desk: Desk) {
+    this.#desk = desk;
+  }
+
+  /** The last backup before an event. */
+  async backUp(): Promise<void> {
+    this.backedUpAt = Date.now();
+    const { code } = await this.#type("relight backup");
+    if (code !== 0) throw new Error(`the backup before the event ended with ${code}`);
+  }
+
+  /** Follows what Relight says after an event. Returns the alarms that it found. */
+  async recover(): Promise<readonly string[]> {
+    this.beganAt ??= Date.now();
+    const { alarms, output } = await this.look();
+    await this.#follow(output);
+    await this.#follow((await this.#type("relight undo")).stdout);
+    return alarms;
+  }
+
+  /** Makes a backup, and reads the status. */
+  async look(): Promise<{ readonly alarms: readonly string[]; readonly output: string }> {
+    const { code, stdout: output } = await this.#type("relight backup");
+    const status = summaryOf(await this.#desk.paste("relight status --json")) as unknown as StatusJson;
+    const alarms = status.alarms.map(({ text }) => text);
+    this.#desk.transcript.note(`the status is "${status.state}"`, alarms.join("\n"));
+    return { alarms: code === 0 || alarms.length > 0 ? alarms : [`relight backup ends with ${code}`], output };
+  }
+
+  /** Types a command once. If it fails, its output says what comes next. */
+  async carryOut(command: string): Promise<void> {
+    if (this.typed.has(command) || this.typed.size >= mostCommands) return;
+    this.beganAt ??= Date.now();
+    const { code, stdout } = await this.#type(/ --yes\b/.test(command) ? command : `${command} --yes`);
+    this.typed.set(command, stdout);
+    const isRefused = code !== 0 && code !== 3;
+    // The hint of a refusal tells what to do after the command that it prints, and that command says so again.
+    for (const work of isRefused ? [] : handworkIn(stdout)) {
+      this.#desk.transcript.note(`the operator is told to ${work}`);
+      this.handwork.push(work);
+      await this.#desk.hands[work]();
+    }
+    if (code !== 0) await this.#follow(stdout);
+  }
+
+  async #follow(text: string): Promise<void> {
+    for (const command of recoveriesIn(text)) await this.carryOut(command);
+  }
+
+  async #type(command: string): Promise<RelightRun> {
+    const { paste, transcript } = this.#desk;
+    transcript.note(`$ ${command}`);
+    const run = await paste(`exec 2>&1\n${command}`);
+    transcript.tell(`exit code ${run.code}`, run.stdout);
+    return run;
+  }
+}
