@@ -1,4 +1,3 @@
-import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import type { Transcript } from "../three-servers/transcript.ts";
 import type { Started } from "./processes.ts";
@@ -35,10 +34,7 @@ export class Application {
     if (this.#worker) return;
     this.#transcript.note("the worker starts");
     this.#worker = this.host.processes.start("the worker", this.program.worker(this.host));
-    if (!this.hasQueue) return;
-    await this.#worker.ready();
-    // taskiq is ready before it has connected.
-    await eventually(async () => (await this.consumer()).name, 200);
+    if (this.hasQueue) await this.#worker.ready();
   }
 
   async stopWorker(): Promise<void> {

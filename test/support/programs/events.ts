@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { jsRequest } from "../js-request.ts";
 import type { Application } from "./application.ts";
+import type { Expected } from "./judge.ts";
 import type { Operator } from "./operator.ts";
 import type { Program } from "./programs.ts";
 import type { Servers } from "./servers.ts";
@@ -14,7 +15,7 @@ export interface Scene {
 }
 
 export interface Event {
-  readonly mayAlarm: boolean;
+  readonly expected: Expected;
   appliesTo?(program: Program): boolean;
   /** Makes the last backup, and lets the event happen. The producer and the worker run before and afterwards. */
   play(scene: Scene): Promise<void>;
@@ -32,7 +33,7 @@ async function backUpWithBacklog({ application, operator }: Scene): Promise<void
 }
 
 const restart: Event = {
-  mayAlarm: false,
+  expected: "nothing",
   async play({ servers, operator }) {
     await operator.backUp();
     await servers.restart();
@@ -40,7 +41,7 @@ const restart: Event = {
 };
 
 const purge: Event = {
-  mayAlarm: true,
+  expected: "a loss",
   async play(scene) {
     const { application } = scene;
     await backUpWithBacklog(scene);
@@ -50,7 +51,7 @@ const purge: Event = {
 };
 
 const deletedConsumer: Event = {
-  mayAlarm: false,
+  expected: "a command",
   appliesTo: ({ workerFilter }) => workerFilter !== undefined,
   async play(scene) {
     const { application } = scene;
@@ -62,7 +63,7 @@ const deletedConsumer: Event = {
 };
 
 const lostDisk: Event = {
-  mayAlarm: true,
+  expected: "a loss",
   async play(scene) {
     const { application, servers } = scene;
     await backUpWithBacklog(scene);
@@ -74,7 +75,7 @@ const lostDisk: Event = {
 
 /** The application stops for the move, and the restore is that of docs/guide/lost-server.md. */
 const move: Event = {
-  mayAlarm: false,
+  expected: "nothing",
   async play({ application, servers, operator, otherVersion }) {
     await application.stopWorker();
     await sleep(whileMs);

@@ -10,11 +10,12 @@ const well: Evidence = {
   jobs: [job("saved", 10), job("unsaved", 30), job("later", 50), job("fresh", 90)],
   runs: [...runs(55, "saved", "unsaved", "later"), ...runs(95, "fresh")],
   backedUpAt: 20,
-  recovery: { from: 60, until: 80 },
+  changedAt: 60,
+  recoveredAt: 80,
   gaps: [],
   announcedRepeats: 0,
   alarms: ["JOBS has lost data"],
-  mayAlarm: true,
+  expected: "a loss",
   openAlarms: [],
 };
 const faultsWith = (changes: Partial<Evidence>): string => judge({ ...well, ...changes }).faults.join("\n");
@@ -55,8 +56,14 @@ describe("the judge of real programs", () => {
     assert.equal(faultsWith({ jobs: well.jobs.slice(0, 3) }), "no job was accepted after the recovery");
   });
 
+  it("fails an accident for which Relight prints no command", () => {
+    const silence = { changedAt: undefined, alarms: [] };
+    assert.equal(faultsWith({ ...silence, expected: "a command" }), "Relight has printed no command");
+    assert.equal(faultsWith({ ...silence, expected: "nothing" }), "");
+  });
+
   it("fails an alarm after an ordinary event, and one that stays open", () => {
-    assert.equal(faultsWith({ mayAlarm: false }), "false alarm: JOBS has lost data");
+    assert.equal(faultsWith({ expected: "nothing" }), "false alarm: JOBS has lost data");
     assert.equal(faultsWith({ openAlarms: well.alarms }), "still open: JOBS has lost data");
   });
 });

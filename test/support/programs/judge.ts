@@ -13,16 +13,16 @@ export interface Run {
   readonly at: number;
 }
 
-export interface Period {
+/** A period whose jobs Relight has reported as lost. */
+export interface Gap {
   readonly from: number;
   readonly until: number;
-}
-
-/** A period whose jobs Relight has reported as lost. */
-export interface Gap extends Period {
   /** Infinity if Relight has said that the number is unknown. */
   readonly messages: number;
 }
+
+/** What Relight has to say after an event. A loss needs a command too, and may raise an alarm. */
+export type Expected = "nothing" | "a command" | "a loss";
 
 export interface Evidence {
   readonly jobs: readonly Job[];
@@ -30,14 +30,16 @@ export interface Evidence {
   readonly runs: readonly Run[];
   /** When the last backup before the event began. It has every job that was accepted earlier. */
   readonly backedUpAt: number;
-  /** From the operator's first command until the end of the last step that Relight asked for. */
-  readonly recovery: Period;
+  /** When the operator first typed a command that changes something. Undefined if Relight has printed none. */
+  readonly changedAt: number | undefined;
+  /** When the operator had done all that Relight asked for. */
+  readonly recoveredAt: number;
   readonly gaps: readonly Gap[];
   /** How many messages the plans said may or will be delivered again. */
   readonly announcedRepeats: number;
   /** The alarms that the operator found after the event. */
   readonly alarms: readonly string[];
-  readonly mayAlarm: boolean;
+  readonly expected: Expected;
   /** The alarms that a last backup and the status still show. */
   readonly openAlarms: readonly string[];
 }
@@ -51,11 +53,11 @@ export interface Verdict {
 }
 
 /** The jobs that are not done, and that no report excuses. */
-export function owedJobs(evidence: Pick<Evidence, "jobs" | "runs" | "gaps" | "backedUpAt" | "recovery">): Job[] {
-  const { gaps, backedUpAt, recovery } = evidence;
+export function owedJobs(evidence: Pick<Evidence, "jobs" | "runs" | "gaps" | "backedUpAt" | "recoveredAt">): Job[] {
+  const { gaps, backedUpAt, recoveredAt } = evidence;
   const isExcused = ({ sentAt, acceptedAt }: Job): boolean =>
     acceptedAt >= backedUpAt &&
-    sentAt <= recovery.until &&
+    sentAt <= recoveredAt &&
     gaps.some(({ from, until }) => acceptedAt >= from && sentAt <= until);
   return undone(evidence).filter((job) => !isExcused(job));
 }
@@ -65,19 +67,19 @@ function undone({ jobs, runs }: Pick<Evidence, "jobs" | "runs">): Job[] {
   return jobs.filter(({ name }) => !done.has(name));
 }
 
-/** What the event itself repeats before the operator comes is not Relight's doing. */
-function repeatsOf({ runs, recovery }: Evidence): Run[] {
+/** What the event itself repeats before the operator changes anything is not Relight's doing. */
+function repeatsOf({ runs, changedAt = Infinity }: Evidence): Run[] {
   const seen = new Set<string>();
   const again: Run[] = [];
   for (const run of runs) {
-    if (seen.has(run.name) && run.at >= recovery.from) again.push(run);
+    if (seen.has(run.name) && run.at >= changedAt) again.push(run);
     seen.add(run.name);
   }
   return again;
 }
 
 function workFaults(evidence: Evidence, owed: readonly Job[]): string[] {
-  const isNew = ({ sentAt }: Job): boolean => sentAt > evidence.recovery.until;
+  const isNew = ({ sentAt }: Job): boolean => sentAt > evidence.recoveredAt;
   const fresh = evidence.jobs.filter(isNew).length;
   if (fresh === 0) return ["no job was accepted after the recovery"];
   return owed.filter(isNew).length === fresh ? [`none of the ${fresh} jobs that came after the recovery was done`] : [];
@@ -87,7 +89,7 @@ const some = (all: readonly { readonly name: string }[]): string =>
   all.length === 1 ? `${all[0]?.name}` : `from ${all[0]?.name} to ${all.at(-1)?.name}`;
 
 export function judge(evidence: Evidence): Verdict {
-  const { jobs, gaps, backedUpAt, announcedRepeats, alarms, mayAlarm, openAlarms } = evidence;
+  const { jobs, gaps, backedUpAt, announcedRepeats, alarms, expected, changedAt, openAlarms } = evidence;
   const owed = owedJobs(evidence);
   const backedUp = owed.filter(({ acceptedAt }) => acceptedAt < backedUpAt).length;
   const excused = undone(evidence).length - owed.length;
@@ -102,7 +104,8 @@ export function judge(evidence: Evidence): Verdict {
     ...(repeats.length > announcedRepeats
       ? [`${repeats.length} jobs were done again (${some(repeats)}), and the plan said ${announcedRepeats}`]
       : []),
-    ...(mayAlarm ? [] : alarms.map((text) => `false alarm: ${text}`)),
+    ...(expected !== "nothing" && changedAt === undefined ? ["Relight has printed no command"] : []),
+    ...(expected === "a loss" ? [] : alarms.map((text) => `false alarm: ${text}`)),
     ...openAlarms.map((text) => `still open: ${text}`),
   ];
   return { faults, excused, repeats: repeats.length };

@@ -20,8 +20,8 @@ export class Operator {
   readonly handwork: Handwork[] = [];
   /** When the last backup before the event began. */
   backedUpAt = 0;
-  /** When the operator first changed something, or else first looked. */
-  beganAt: number | undefined;
+  /** When the operator first typed a command that changes something. */
+  changedAt: number | undefined;
   readonly #desk: Desk;
 
   constructor(desk: Desk) {
@@ -37,7 +37,6 @@ export class Operator {
 
   /** Follows what Relight says after an event. Returns the alarms that it found. */
   async recover(): Promise<readonly string[]> {
-    this.beganAt ??= Date.now();
     const { alarms, output } = await this.look();
     await this.#follow(output);
     await this.#follow((await this.#type("relight undo")).stdout);
@@ -56,7 +55,7 @@ export class Operator {
   /** Types a command once. If it fails, its output says what comes next. */
   async carryOut(command: string): Promise<void> {
     if (this.typed.has(command) || this.typed.size >= mostCommands) return;
-    this.beganAt ??= Date.now();
+    this.changedAt ??= Date.now();
     const { code, stdout } = await this.#type(/ --yes\b/.test(command) ? command : `${command} --yes`);
     this.typed.set(command, stdout);
     const isRefused = code !== 0 && code !== 3;

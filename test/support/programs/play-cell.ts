@@ -49,7 +49,8 @@ export async function playCell(cell: Cell, transcript: Transcript): Promise<Outc
   opened.defer(() => nc.close());
   const installed = await program.install();
   const python = { PYTHONPATH: [installed, pythonDirectory].join(delimiter), PYTHONDONTWRITEBYTECODE: "1" };
-  const processes = opened.use(new Processes({ ...python, NATS_URL: url, MQTT_PORTS: mqttPorts.join() }, transcript));
+  const addresses = { NATS_URL: url, MQTT_PORTS: mqttPorts.join(), SERVER_VERSION: version };
+  const processes = opened.use(new Processes({ ...python, ...addresses }, transcript));
   const application = new Application(program, { directory, url, nc, processes, installed }, transcript);
 
   const variables = { NATS_URL: url, RELIGHT_REPOSITORY: join(directory, "repository") };
@@ -94,12 +95,13 @@ async function play(event: Event, scene: Scene, transcript: Transcript): Promise
   transcript.note("THE EVENT IS OVER");
   await letRun();
   const alarms = await operator.recover();
-  const recovery = { from: operator.beganAt ?? 0, until: Date.now() };
+  const recoveredAt = Date.now();
   await letRun();
   await application.stopProducer();
 
   const told = [...operator.typed.values()].join("\n");
-  const facts = { jobs, runs, recovery, backedUpAt: operator.backedUpAt, gaps: gapsIn(told, program.streams[0]) };
+  const { backedUpAt, changedAt, typed, handwork } = operator;
+  const facts = { jobs, runs, backedUpAt, changedAt, recoveredAt, gaps: gapsIn(told, program.streams[0]) };
   await program.collect?.(host);
   if (application.hasQueue)
     await waitFor(redeliveryMs, async () => owedJobs(facts).length === 0 && (await application.isIdle()));
@@ -108,9 +110,8 @@ async function play(event: Event, scene: Scene, transcript: Transcript): Promise
   transcript.note("the judge looks");
   const { alarms: openAlarms } = await operator.look();
   const announcedRepeats = repeatsIn(told);
-  const verdict = judge({ ...facts, announcedRepeats, alarms, mayAlarm: event.mayAlarm, openAlarms });
+  const verdict = judge({ ...facts, announcedRepeats, alarms, openAlarms, expected: event.expected });
   transcript.note(`VERDICT ${verdict.faults.length === 0 ? "ok" : "FAILED"}`, verdict.faults.join("\n"));
-  const { typed, handwork } = operator;
   return { ...verdict, jobs: jobs.length, commands: typed.size, announcedRepeats, handwork };
 }
 

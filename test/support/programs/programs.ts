@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { runProgram } from "../../../src/drill/servers/run-program.ts";
 import { cached, pythonPackages } from "../clients/cached.ts";
+import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import type { Command, Processes } from "./processes.ts";
 
@@ -96,7 +97,8 @@ const litestream: Program = {
     const subjects = ["$O.replica.C.>", "$O.replica.M.>"];
     const settings = { discard: "new", allow_rollup_hdrs: true, allow_direct: true };
     const config = { name: "OBJ_replica", subjects, num_replicas: url.split(",").length, ...settings };
-    await jsRequest(nc, "STREAM.CREATE.OBJ_replica", config);
+    // The client drops a request that it gets while it reconnects.
+    await eventually(() => jsRequest(nc, "STREAM.CREATE.OBJ_replica", config, { timeout: 2_000 }));
   },
   async collect(host) {
     const { directory, installed, processes } = host;

@@ -11,13 +11,15 @@ import paho.mqtt.client as mqtt
 from report import PAUSE, new_jobs, now, say
 
 PORTS = [int(port) for port in os.environ["MQTT_PORTS"].split(",")]
+# nats-server 2.10 delivers no message of QoS 2 to a session that has reconnected, so there subscribers ask for QoS 1.
+SUBSCRIBED_QOS = 1 if os.environ["SERVER_VERSION"].startswith("2.10") else 2
 
 
 def client_of(name, persistent=False, topic=None, on_subscribed=lambda: None, server=0):
     client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, name, clean_session=not persistent)
     if topic:
         # As paho's manual advises, so that a new session has its subscription too.
-        client.on_connect = lambda *_: client.subscribe(topic, 2)
+        client.on_connect = lambda *_: client.subscribe(topic, SUBSCRIBED_QOS)
         client.on_subscribe = lambda *_: on_subscribed()
         client.on_message = lambda _client, _data, message: say("done", message.payload.decode())
     client.connect_async("127.0.0.1", PORTS[server % len(PORTS)])

@@ -4,11 +4,17 @@ import asyncio
 import os
 
 from report import produce, say
-from taskiq import TaskiqEvents
 from taskiq_nats import PullBasedJetStreamBroker
 
-broker = PullBasedJetStreamBroker(os.environ["NATS_URL"].split(","))
-broker.add_event_handler(TaskiqEvents.WORKER_STARTUP, lambda state: say("ready"))
+
+class Broker(PullBasedJetStreamBroker):
+    async def startup(self):
+        # taskiq's own event of the start comes before the broker has connected.
+        await super().startup()
+        say("ready")
+
+
+broker = Broker(os.environ["NATS_URL"].split(","))
 
 
 @broker.task("work")
