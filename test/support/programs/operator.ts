@@ -58,18 +58,23 @@ export class Operator {
     this.changedAt ??= Date.now();
     const { code, stdout } = await this.#type(/ --yes\b/.test(command) ? command : `${command} --yes`);
     this.typed.set(command, stdout);
-    const isRefused = code !== 0 && code !== 3;
-    // The hint of a refusal tells what to do after the command that it prints, and that command says so again.
-    for (const work of isRefused ? [] : handworkIn(stdout)) {
-      this.#desk.transcript.note(`the operator is told to ${work}`);
-      this.handwork.push(work);
-      await this.#desk.hands[work]();
-    }
-    if (code !== 0) await this.#follow(stdout);
+    await this.#follow(stdout, code !== 0);
   }
 
-  async #follow(text: string): Promise<void> {
-    for (const command of recoveriesIn(text)) await this.carryOut(command);
+  async #follow(text: string, hasCommands = true): Promise<void> {
+    const { before, after } = handworkIn(text);
+    const commands = hasCommands ? recoveriesIn(text).filter((command) => !this.typed.has(command)) : [];
+    const known = this.handwork.length;
+    for (const work of commands.length > 0 ? before : []) await this.#do(work);
+    for (const command of commands) await this.carryOut(command);
+    // A result may have asked for the same step already.
+    for (const work of after) if (!this.handwork.includes(work, known)) await this.#do(work);
+  }
+
+  async #do(work: Handwork): Promise<void> {
+    this.#desk.transcript.note(`the operator is told to ${work}`);
+    this.handwork.push(work);
+    await this.#desk.hands[work]();
   }
 
   async #type(command: string): Promise<RelightRun> {

@@ -62,6 +62,7 @@ export async function playCell(cell: Cell, transcript: Transcript): Promise<Outc
 }
 
 const handsOn = (application: Application, servers: Servers): Desk["hands"] => ({
+  "keep the devices away": () => servers.restart({ hasMqtt: false }),
   "restart the servers": () => servers.restart(),
   async "restart the worker"() {
     await application.stopWorker();
@@ -109,7 +110,7 @@ async function play(event: Event, scene: Scene, transcript: Transcript): Promise
   await sleep(1_000);
   transcript.note("the judge looks");
   const { alarms: openAlarms } = await operator.look();
-  const announcedRepeats = repeatsIn(told);
+  const announcedRepeats = [...typed.values()].reduce((sum, output) => sum + repeatsIn(output), 0);
   const verdict = judge({ ...facts, announcedRepeats, alarms, openAlarms, expected: event.expected });
   transcript.note(`VERDICT ${verdict.faults.length === 0 ? "ok" : "FAILED"}`, verdict.faults.join("\n"));
   return { ...verdict, jobs: jobs.length, commands: typed.size, announcedRepeats, handwork };

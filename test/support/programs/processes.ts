@@ -55,7 +55,7 @@ export class Processes implements AsyncDisposable {
     child.on("error", ({ message }) => log.push(message));
     const read = (line: string): void => {
       if (line === "ready") isReady.resolve(true);
-      else if (!this.#record(line) && !/\bINFO\b/.test(line)) log.push(line);
+      else if (!this.#record(line) && !line.includes("INFO")) log.push(line);
     };
     for (const output of [child.stdout, child.stderr]) createInterface(output).on("line", read);
     const ended = new Promise<number | null>((resolve) => {

@@ -1,5 +1,5 @@
-import { rm, symlink } from "node:fs/promises";
-import { join } from "node:path";
+import { rm, symlink, writeFile } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { findServer } from "../../../src/drill/servers/find-server.ts";
 import { freePorts } from "../../../src/drill/servers/free-ports.ts";
 import { LocalCluster } from "../../../src/drill/servers/local-cluster.ts";
@@ -10,8 +10,8 @@ export interface Servers extends AsyncDisposable {
   /** With commas between the servers. */
   readonly url: string;
   readonly mqttPorts: readonly number[];
-  /** One after the other. */
-  restart(): Promise<void>;
+  /** One after the other. Unless told otherwise, they accept MQTT clients afterwards. */
+  restart(options?: { readonly hasMqtt: boolean }): Promise<void>;
   /** Kills all servers, and starts them with empty stores. */
   startEmpty(version?: string): Promise<void>;
 }
@@ -24,15 +24,20 @@ export async function startServers(directory: string, version: string, size: 1 |
   };
   await install(version);
   const mqttPorts = await freePorts(size);
-  const node = (name: string): { config: string } => ({
-    config: `mqtt { listen: "127.0.0.1:${mqttPorts[Number(name.slice(1)) - 1]}" }`,
-  });
+  const configure = async (hasMqtt: boolean): Promise<void> => {
+    for (const [index, port] of mqttPorts.entries())
+      await writeFile(join(directory, `n${index + 1}.conf`), hasMqtt ? `mqtt { listen: "127.0.0.1:${port}" }\n` : "");
+  };
+  await configure(true);
+  // The server takes the path as relative to its own file, which is in another temporary directory.
+  const node = (name: string): { config: string } => ({ config: `include "../${basename(directory)}/${name}.conf"` });
   const cluster = size === 3 ? await LocalCluster.start({ binary, node }) : undefined;
   const all = cluster?.servers ?? [await LocalServer.start({ binary, name: "n1", ...node("n1") })];
   return {
     url: all.map(({ url }) => url).join(","),
     mqttPorts,
-    async restart() {
+    async restart({ hasMqtt } = { hasMqtt: true }) {
+      await configure(hasMqtt);
       for (const server of all) {
         await server.restart();
         await cluster?.ready();

@@ -3,21 +3,28 @@
 import { instructionsIn } from "../three-servers/wording.ts";
 import type { Gap } from "./judge.ts";
 
-export type Handwork = "restart the servers" | "restart the worker" | "write a full copy";
+export type Handwork = "keep the devices away" | "restart the servers" | "restart the worker" | "write a full copy";
+
+type Patterns = readonly (readonly [RegExp, Handwork])[];
+
+const preparations: Patterns = [[/1\. Keep the devices away/, "keep the devices away"]];
 
 /** A note or a warning that a worker "may need a restart" names nobody, so only a fault counts for the worker. */
-const handworks: readonly (readonly [RegExp, Handwork])[] = [
-  [/\b[Rr]estart (?:the|each|every|all)(?: of the)? (?:nats-)?servers?\b/, "restart the servers"],
-  [/WRONG: .*\b(?:worker|pull)s?\b.*\n.*\b[Rr]estart\b/, "restart the worker"],
+const laterSteps: Patterns = [
+  [/\b(?:Restart the server|Restart those servers|restart every server that accepts)\b/, "restart the servers"],
+  [/WRONG: .*\n *Restart (?:all )?its workers?\b/, "restart the worker"],
   [/litestream replicate -once -force-snapshot/, "write a full copy"],
 ];
 
-export const handworkIn = (text: string): readonly Handwork[] =>
-  handworks.flatMap(([pattern, work]) => (pattern.test(text) ? [work] : []));
+/** What a text asks for before its commands, and after them. */
+export function handworkIn(text: string): Readonly<Record<"before" | "after", readonly Handwork[]>> {
+  const found = (patterns: Patterns): Handwork[] => patterns.flatMap(([one, work]) => (one.test(text) ? [work] : []));
+  return { before: found(preparations), after: found(laterSteps) };
+}
 
-/** The commands that bring data back. The way back to the state before a recovery is not one of them. */
+/** The commands that bring data back. Those of the summary, and the way back, lead to the state before a recovery. */
 export const recoveriesIn = (text: string): readonly string[] =>
-  instructionsIn(text).flatMap(({ command = "", condition, sentence }) =>
+  instructionsIn(text.replace(/^Back:.*/ms, "")).flatMap(({ command = "", condition, sentence }) =>
     /^relight (?:undo|restore) /.test(command) && condition !== "never" && !/^To go back|^Earlier/.test(sentence)
       ? [command]
       : [],
@@ -25,16 +32,17 @@ export const recoveriesIn = (text: string): readonly string[] =>
 
 const numberOf = (digits: string): number => Number(digits.replaceAll(",", ""));
 
-const repeatPatterns = [
-  /may get up to ([\d,]+) (?:more )?messages? twice/g,
-  /([\d,]+) messages? will be delivered again/g,
-];
+const sumOf = (text: string, pattern: RegExp): number =>
+  [...text.matchAll(pattern)].reduce((sum, [, digits = ""]) => sum + numberOf(digits), 0);
 
-/** How many messages a plan and its result say may or will be delivered again. */
-export const repeatsIn = (text: string): number =>
-  repeatPatterns
-    .flatMap((pattern) => [...text.matchAll(pattern)])
-    .reduce((sum, [, digits = ""]) => sum + numberOf(digits), 0);
+const mayRepeat = /may get up to ([\d,]+) (?:other )?messages? twice/g;
+const willRepeat = /([\d,]+) messages? will be delivered again/g;
+
+/** How many messages a command says may or will be delivered again. Its result corrects the plan's certain number. */
+export function repeatsIn(output: string): number {
+  const [plan = "", ...results] = output.split(/^Done in /m);
+  return sumOf(output, mayRepeat) + Math.max(sumOf(plan, willRepeat), sumOf(results.join(), willRepeat));
+}
 
 const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 
