@@ -10,7 +10,7 @@ import { pasteIntoShell } from "../relight-process.ts";
 import type { Transcript } from "../three-servers/transcript.ts";
 import { Application } from "./application.ts";
 import type { Event, Scene } from "./events.ts";
-import { judge, owedJobs, type Verdict } from "./judge.ts";
+import { type Job, judge, owedJobs, type Verdict } from "./judge.ts";
 import { type Desk, Operator } from "./operator.ts";
 import { Processes } from "./processes.ts";
 import { type Program, pythonDirectory } from "./programs.ts";
@@ -108,12 +108,20 @@ async function play(event: Event, scene: Scene, transcript: Transcript): Promise
     await waitFor(redeliveryMs, async () => owedJobs(facts).length === 0 && (await application.isIdle()));
   // Repeats that the server has just sent to another client than the worker are still on their way.
   await sleep(1_000);
-  transcript.note("the judge looks");
+  transcript.note("the judge looks", missingByTime(owedJobs(facts)));
   const { alarms: openAlarms } = await operator.look();
   const announcedRepeats = [...typed.values()].reduce((sum, output) => sum + repeatsIn(output), 0);
   const verdict = judge({ ...facts, announcedRepeats, alarms, openAlarms, expected: event.expected });
   transcript.note(`VERDICT ${verdict.faults.length === 0 ? "ok" : "FAILED"}`, verdict.faults.join("\n"));
   return { ...verdict, jobs: jobs.length, commands: typed.size, announcedRepeats, handwork };
+}
+
+/** When the jobs were sent shows which step has lost them. */
+function missingByTime(jobs: readonly Job[]): string {
+  const bySecond = Map.groupBy(jobs, ({ sentAt }) => new Date(sentAt).toISOString().slice(11, 19));
+  const kindsOf = (some: readonly Job[]): string =>
+    [...new Set(some.map(({ name }) => name.replace(/-?\d+-\d+$/, "")))].join(" ");
+  return [...bySecond].map(([time, some]) => `not done: ${some.length} of ${time} ${kindsOf(some)}`).join("\n");
 }
 
 /** Ends quietly when the time is over: the judge then says what is missing. */

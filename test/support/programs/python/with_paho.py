@@ -38,20 +38,21 @@ def worker():
 
 
 def enrol():
-    """Makes the persistent session that then stays offline, and the retained message."""
+    """Makes the persistent session that then stays offline, and the retained messages."""
     subscribed = threading.Event()
     client = client_of("sleeper", persistent=True, topic="jobs/sleeper", on_subscribed=subscribed.set)
     subscribed.wait()
-    sent = now()
-    client.publish("settings", "retained", qos=1, retain=True).wait_for_publish()
-    say("accepted", "retained", sent)
+    for job in itertools.islice(new_jobs(), 20):
+        sent = now()
+        client.publish(f"settings/{job}", f"retained-{job}", qos=1, retain=True).wait_for_publish()
+        say("accepted", f"retained-{job}", sent)
     leave(client)
 
 
 def wake():
-    """The offline session returns, and a new client asks for the retained message."""
+    """The offline session returns, and a new client asks for the retained messages."""
     client_of("sleeper", persistent=True, topic="jobs/sleeper", on_subscribed=lambda: say("ready"))
-    client_of("newcomer", topic="settings", server=2)
+    client_of("newcomer", topic="settings/+", server=2)
     threading.Event().wait()
 
 
