@@ -85,22 +85,29 @@ function workFaults(evidence: Evidence, owed: readonly Job[]): string[] {
   return owed.filter(isNew).length === fresh ? [`none of the ${fresh} jobs that came after the recovery was done`] : [];
 }
 
+/** Where Relight has counted what is lost, no more may be missing. */
+function countFaults(evidence: Evidence, owed: readonly Job[]): string[] {
+  const isCounted = ({ messages }: Gap): boolean => Number.isFinite(messages);
+  const reported = evidence.gaps.filter(isCounted).reduce((sum, { messages }) => sum + messages, 0);
+  const lost = owedJobs({ ...evidence, gaps: evidence.gaps.filter((gap) => !isCounted(gap)) }).length - owed.length;
+  return lost > reported ? [`${lost} jobs are lost, and the result said ${reported}`] : [];
+}
+
 const some = (all: readonly { readonly name: string }[]): string =>
   all.length === 1 ? `${all[0]?.name}` : `from ${all[0]?.name} to ${all.at(-1)?.name}`;
 
 export function judge(evidence: Evidence): Verdict {
-  const { jobs, gaps, backedUpAt, announcedRepeats, alarms, expected, changedAt, openAlarms } = evidence;
+  const { jobs, backedUpAt, announcedRepeats, alarms, expected, changedAt, openAlarms } = evidence;
   const owed = owedJobs(evidence);
   const backedUp = owed.filter(({ acceptedAt }) => acceptedAt < backedUpAt).length;
   const excused = undone(evidence).length - owed.length;
-  const reported = gaps.reduce((sum, { messages }) => sum + messages, 0);
   const repeats = repeatsOf(evidence);
   const faults = [
     ...workFaults(evidence, owed),
     ...(owed.length > 0
       ? [`${owed.length} of ${jobs.length} jobs were not done (${some(owed)}); ${backedUp} of them are in the backup`]
       : []),
-    ...(excused > reported ? [`${excused} jobs are lost, and the result said ${reported}`] : []),
+    ...countFaults(evidence, owed),
     ...(repeats.length > announcedRepeats
       ? [`${repeats.length} jobs were done again (${some(repeats)}), and the plan said ${announcedRepeats}`]
       : []),

@@ -48,10 +48,18 @@ const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 
 const gapPattern = /^ {2}(\S+): (?:([\d,]+) messages?, )?.*between (\S+ \S+) UTC and (\S+ \S+) UTC/gm;
 
-/** The periods in which a result says that a stream's messages are lost. Times are cut to whole seconds. */
-export const gapsIn = (text: string, stream: string): readonly Gap[] =>
-  [...text.matchAll(gapPattern)].flatMap(([, name, count, from, until]) =>
-    name === stream
-      ? [{ from: timeOf(from), until: timeOf(until) + 1_000, messages: count ? numberOf(count) : Infinity }]
-      : [],
-  );
+const replacedPattern = /^ {2}(\S+): ([\d,]+) messages? of the stream that was replaced/gm;
+
+/** What a result says is lost of a stream, or given up by a replacement. Times are cut to whole seconds. */
+export function gapsIn(text: string, stream: string): readonly Gap[] {
+  const found = (pattern: RegExp): RegExpExecArray[] =>
+    [...text.matchAll(pattern)].filter(([, name]) => name === stream);
+  return [
+    ...found(gapPattern).map(([, , count, from, until]) => ({
+      from: timeOf(from),
+      until: timeOf(until) + 1_000,
+      messages: count ? numberOf(count) : Infinity,
+    })),
+    ...found(replacedPattern).map(([, , count = ""]) => ({ from: 0, until: Infinity, messages: numberOf(count) })),
+  ];
+}
