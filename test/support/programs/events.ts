@@ -50,14 +50,28 @@ const purge: Event = {
   },
 };
 
+async function deleteConsumer(scene: Scene): Promise<void> {
+  const { application } = scene;
+  const { host, program } = application;
+  await backUpWithBacklog(scene);
+  await jsRequest(host.nc, `CONSUMER.DELETE.${program.streams[0]}.${(await application.consumer()).name}`);
+}
+
+/**
+ * With default settings, the application's new consumer reads the whole stream again, and leaves nothing to undo. So
+ * the consumer is deleted twice, and the second time the operator comes before the worker.
+ */
 const deletedConsumer: Event = {
   expected: "a command",
   appliesTo: ({ workerFilter }) => workerFilter !== undefined,
   async play(scene) {
-    const { application } = scene;
-    const { host, program } = application;
-    await backUpWithBacklog(scene);
-    await jsRequest(host.nc, `CONSUMER.DELETE.${program.streams[0]}.${(await application.consumer()).name}`);
+    const { application, operator } = scene;
+    await deleteConsumer(scene);
+    await application.startWorker();
+    await sleep(whileMs);
+    await operator.recover();
+    await deleteConsumer(scene);
+    await operator.recover();
     await application.startWorker();
   },
 };

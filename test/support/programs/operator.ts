@@ -18,6 +18,7 @@ export class Operator {
   /** The commands that were to change something, and what they printed. */
   readonly typed = new Map<string, string>();
   readonly handwork: Handwork[] = [];
+  readonly alarms: string[] = [];
   /** When the last backup before the event began. */
   backedUpAt = 0;
   /** When the operator first typed a command that changes something. */
@@ -35,12 +36,12 @@ export class Operator {
     if (code !== 0) throw new Error(`the backup before the event ended with ${code}`);
   }
 
-  /** Follows what Relight says after an event. Returns the alarms that it found. */
-  async recover(): Promise<readonly string[]> {
+  /** Follows what Relight says after an event. */
+  async recover(): Promise<void> {
     const { alarms, output } = await this.look();
+    this.alarms.push(...alarms);
     await this.#follow(output);
     await this.#follow((await this.#type("relight undo")).stdout);
-    return alarms;
   }
 
   /** Makes a backup, and reads the status. */

@@ -95,13 +95,13 @@ async function play(event: Event, scene: Scene, transcript: Transcript): Promise
   await event.play(scene);
   transcript.note("THE EVENT IS OVER");
   await letRun();
-  const alarms = await operator.recover();
+  await operator.recover();
   const recoveredAt = Date.now();
   await letRun();
   await application.stopProducer();
 
   const told = [...operator.typed.values()].join("\n");
-  const { backedUpAt, changedAt, typed, handwork } = operator;
+  const { backedUpAt, changedAt, typed, handwork, alarms } = operator;
   const facts = { jobs, runs, backedUpAt, changedAt, recoveredAt, gaps: gapsIn(told, program.streams[0]) };
   await program.collect?.(host);
   if (application.hasQueue)

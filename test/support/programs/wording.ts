@@ -36,7 +36,7 @@ const sumOf = (text: string, pattern: RegExp): number =>
   [...text.matchAll(pattern)].reduce((sum, [, digits = ""]) => sum + numberOf(digits), 0);
 
 const mayRepeat = /may get up to ([\d,]+) (?:other )?messages? twice/g;
-const willRepeat = /([\d,]+) messages? will be delivered again/g;
+const willRepeat = /([\d,]+) messages? (?:that it has had )?will be delivered again/g;
 
 /** How many messages a command says may or will be delivered again. Its result corrects the plan's certain number. */
 export function repeatsIn(output: string): number {
