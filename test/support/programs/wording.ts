@@ -1,6 +1,6 @@
 // All that this soak knows of Relight's wording. A command prints the plan that it carries out only once, and the
 // operator needs that as text, so its numbers are read from the text too.
-import { instructionsIn } from "../three-servers/wording.ts";
+import { type Instruction, instructionsIn } from "../three-servers/wording.ts";
 import type { Gap } from "./judge.ts";
 
 export type Handwork = "keep the devices away" | "restart the servers" | "restart the worker" | "write a full copy";
@@ -22,13 +22,15 @@ export function handworkIn(text: string): Readonly<Record<"before" | "after", re
   return { before: found(preparations), after: found(laterSteps) };
 }
 
-/** The commands that bring data back. Those of the summary, and the way back, lead to the state before a recovery. */
+/** No accident of this soak was meant, and the way back leads to the state before a recovery. */
+const applies = ({ condition, sentence }: Instruction): boolean =>
+  (condition !== "never" || /\bnot meant\b/.test(sentence)) && !/^To go back|^Earlier/.test(sentence);
+
+/** The commands that bring data back. Those of the summary only get what a recovery has left out. */
 export const recoveriesIn = (text: string): readonly string[] =>
-  instructionsIn(text.replace(/^Back:.*/ms, "")).flatMap(({ command = "", condition, sentence }) =>
-    /^relight (?:undo|restore) /.test(command) && condition !== "never" && !/^To go back|^Earlier/.test(sentence)
-      ? [command]
-      : [],
-  );
+  instructionsIn(text.replace(/^Back:.*/ms, ""))
+    .filter(applies)
+    .flatMap(({ command = "" }) => (/^relight (?:undo|restore) /.test(command) ? [command] : []));
 
 const numberOf = (digits: string): number => Number(digits.replaceAll(",", ""));
 
