@@ -26,7 +26,7 @@ export class Application {
 
   /** Whether jobs wait in a stream while the worker is stopped. */
   get hasQueue(): boolean {
-    return this.program.workerFilter !== undefined;
+    return this.program.consumer !== undefined;
   }
 
   /** Does nothing if the worker was not stopped. */
@@ -53,9 +53,9 @@ export class Application {
 
   /** The worker's consumer. Throws if there is none. */
   async consumer(): Promise<Consumer> {
-    const { streams, workerFilter } = this.program;
+    const { streams, consumer } = this.program;
     const { consumers } = await jsRequest<{ consumers: Consumer[] }>(this.host.nc, `CONSUMER.LIST.${streams[0]}`);
-    const found = consumers.find(({ config }) => workerFilter?.test(config.filter_subject ?? ""));
+    const found = consumers.find(({ config }) => !consumer?.filter || config.filter_subject === consumer.filter);
     if (found === undefined) throw new Error(`${streams[0]} has no consumer of the worker`);
     return found;
   }

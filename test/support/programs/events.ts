@@ -63,7 +63,7 @@ async function deleteConsumer(scene: Scene): Promise<void> {
  */
 const deletedConsumer: Event = {
   expected: "a command",
-  appliesTo: ({ workerFilter }) => workerFilter !== undefined,
+  appliesTo: ({ consumer }) => consumer?.madeBy === "worker",
   async play(scene) {
     const { application, operator } = scene;
     await deleteConsumer(scene);

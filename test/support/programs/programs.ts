@@ -24,8 +24,8 @@ export interface Program {
   readonly servers: 1 | 3;
   /** The streams that have its data. */
   readonly streams: readonly [string, ...string[]];
-  /** Matches the filter subject of its worker's consumer on the first stream. Left out if the worker reads no stream. */
-  readonly workerFilter?: RegExp;
+  /** Its worker's consumer on the first stream; `filter` tells it from others. Left out if the worker reads no stream. */
+  readonly consumer?: { readonly madeBy: "worker" | "server"; readonly filter?: string };
   /** Gets the program into the cache. Returns the directory of its Python packages, or the path of its binary. */
   install(): Promise<string>;
   producer(host: Host): Command;
@@ -47,7 +47,7 @@ const natsPy = "nats-py==2.17.0";
 const mqtt: Program = {
   servers: 1,
   streams: ["$MQTT_msgs", "$MQTT_rmsgs"],
-  workerFilter: /jobs\.worker$/,
+  consumer: { madeBy: "server", filter: "$MQTT.msgs.jobs.worker" },
   install: () => pythonPackages("paho-mqtt==2.2.0"),
   producer: () => python("with_paho.py", "producer"),
   worker: () => python("with_paho.py", "worker"),
@@ -58,7 +58,7 @@ const mqtt: Program = {
 const taskiq: Program = {
   servers: 1,
   streams: ["taskiq_jetstream"],
-  workerFilter: /^/,
+  consumer: { madeBy: "worker" },
   install: () => pythonPackages("taskiq==0.13.0", "taskiq-nats==0.7.0", natsPy),
   producer: () => python("with_taskiq.py"),
   worker: () => ["python3", "-m", "taskiq", "worker", "with_taskiq:broker"],
@@ -67,7 +67,7 @@ const taskiq: Program = {
 const faststream: Program = {
   servers: 3,
   streams: ["jobs"],
-  workerFilter: /^/,
+  consumer: { madeBy: "worker" },
   install: () => pythonPackages("faststream==0.7.8", natsPy),
   producer: () => python("with_faststream.py", "producer"),
   worker: () => python("with_faststream.py", "worker"),
