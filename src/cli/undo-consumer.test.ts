@@ -7,7 +7,8 @@ import { ConsumerScene, type ConsumerStage, consumerStories } from "../../test/s
 import { eventually } from "../../test/support/eventually.ts";
 import { Following, stateOf } from "../../test/support/following.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
-import { purgeStream } from "../../test/support/stream-setup.ts";
+import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts";
+import { UndoScene } from "../../test/support/undo-scene.ts";
 
 describe("relight undo --consumer", () => {
   let story: RepositoryStory;
@@ -23,6 +24,21 @@ describe("relight undo --consumer", () => {
   after(() => story[Symbol.asyncDispose]());
 
   for (const [name, play] of Object.entries(consumerStories)) it(`CU-04: ${name}`, () => play(stage));
+
+  it("CU-07: leaves the jobs of a queue finished, although a reset has begun the count of deliveries again", async () => {
+    const scene = await new UndoScene("QUEUE", story.server.session, story.repository).create({
+      retention: "workqueue",
+    });
+    await createConsumer(scene.nc, "QUEUE", { durable_name: "ship" });
+    const jobs = await scene.publish(30);
+    await scene.consume("ship", 20);
+    await scene.backUp();
+    await scene.consume("ship", 4);
+    await story.server.session.api.request("CONSUMER.RESET.QUEUE.ship", { seq: 25 });
+    await scene.consume("ship", 2);
+    assert.equal((await scene.mergeLatest()).status, "skipped");
+    assert.deepEqual(await scene.texts(), jobs.slice(26));
+  });
 
   it("takes the position that a follower has seen last", async () => {
     const scene = await ConsumerScene.open("FOLLOWED", stage);

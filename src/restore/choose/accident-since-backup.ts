@@ -152,7 +152,8 @@ export async function accidentWithin(search: Search, span: Span, isLast = false)
 /** Marks the loss of a queue's messages that its workers may explain. */
 function withDoubt({ restores }: Search, found: FoundAccident, known: StreamRecord, later: LaterStream): FoundAccident {
   if (found.kind !== "purged" || !removesAcknowledged(later.info.config)) return found;
-  const restored = restores.findLast((one) => keyOf(one) === keyOf(found));
+  // A consumer that an undo has put back may count from 0.
+  const restored = restores.findLast((one) => keyOf(one) === keyOf(found) && !one.movedConsumers);
   return lostCountOfDeliveries(known.consumers, later.consumers, restored?.at) ? { ...found, isUnclear: true } : found;
 }
 

@@ -67,17 +67,18 @@ export const unseenAfter = (sequence: number, live: SequenceRanges, lastSequence
   Math.max(0, lastSequence - sequence - live.above(sequence).count);
 
 /**
- * Whether a consumer of a queue was deleted or created again. Its deliveries can then no longer be counted, so nothing
+ * Whether a consumer of a queue was deleted, created again or reset. Its deliveries can then no longer be counted, so nothing
  * tells finished jobs from purged ones. `restoredAt`: the time of the queue's last restore, which creates them too. Pure.
  */
 export function lostCountOfDeliveries(
-  before: readonly Pick<ConsumerInfo, "name" | "created">[],
-  after: readonly Pick<ConsumerInfo, "name" | "created">[],
+  before: readonly Pick<ConsumerInfo, "name" | "created" | "ack_floor">[],
+  after: readonly Pick<ConsumerInfo, "name" | "created" | "delivered">[],
   restoredAt: string | undefined,
 ): boolean {
-  const createdAt = new Map(after.map(({ name, created }) => [name, Date.parse(created)]));
-  return before.some(({ name, created }) => {
-    const now = createdAt.get(name);
-    return now === undefined || now > Math.max(Date.parse(created), Date.parse(restoredAt ?? created));
+  const live = new Map(after.map((one) => [one.name, one]));
+  return before.some(({ name, created, ack_floor: floor }) => {
+    const now = live.get(name);
+    if (now === undefined || now.delivered.consumer_seq < floor.consumer_seq) return true;
+    return Date.parse(now.created) > Math.max(Date.parse(created), Date.parse(restoredAt ?? created));
   });
 }
