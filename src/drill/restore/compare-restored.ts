@@ -4,13 +4,13 @@ import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { withPosition } from "../../restore/send/compare/compare-consumers.ts";
 import { compareStream } from "../../restore/send/compare/compare-stream.ts";
 import { judgeDeviations } from "../../restore/send/compare/deviation.ts";
 import type { Context } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { notCompared, readStream, unreadable } from "../read-stream.ts";
+import { asRestored } from "./as-restored.ts";
 import { outlinerFor } from "./drill-route.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
 import { isCopy } from "./plan-drill.ts";
@@ -37,7 +37,7 @@ export async function compareRestored(
       notes.push(
         `it went on ${isCopy(restored.planned) ? "copying" : "taking events"}, up to sequence ${info.state.last_seq}`,
       );
-    const lasting = record.consumers.filter(outlivesRestart).map((one) => notAhead(one, record));
+    const lasting = record.consumers.filter(outlivesRestart).map((one) => asRestored(one, record));
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
     const isExplained = isAcknowledged(restored, after, notes) || (hasGoneOn && hasMadeRoom(restored, after, notes));
@@ -66,13 +66,6 @@ export async function compareRestored(
 /** The drill's own server publishes those too. */
 const takesServerEvents = ({ subjects = [] }: StreamConfig): boolean =>
   subjects.some((subject) => ["$JS.EVENT.>", "$SYS.>"].some((events) => subjectsOverlap(subject, events)));
-
-/** A restore moves a consumer that was ahead of its stream back to the end. The backup has reported that consumer. */
-function notAhead(consumer: ConsumerInfo, { through, state }: Pick<StreamRecord, "through" | "state">): ConsumerInfo {
-  const last = Math.max(through, state.last_seq);
-  const within = (pair: ConsumerInfo["delivered"]) => ({ ...pair, stream_seq: Math.min(pair.stream_seq, last) });
-  return { ...consumer, delivered: within(consumer.delivered), ack_floor: within(consumer.ack_floor) };
-}
 
 /** An ephemeral consumer ends with its client, and one in memory with the server. */
 const outlivesRestart = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name) && !config.mem_storage;
