@@ -20,6 +20,24 @@ describe("an undo and the jobs that were finished since the accident", () => {
   const sceneOf = async (name: string): Promise<UndoScene> =>
     await new UndoScene(name, story.server.session, await story.init(new DiskStore(story.server.path(name)))).create();
 
+  it("MG-07: brings back no job that the new queue has finished since the backup that found the loss", async () => {
+    const scene = await sceneOf("QUEUE");
+    const createQueue = async (): Promise<void> => {
+      await scene.createAgain({ retention: "workqueue" });
+      await createConsumer(scene.nc, "QUEUE", { durable_name: "worker" });
+    };
+    await createQueue();
+    const old = await scene.publish(20);
+    await scene.backUp();
+    await createQueue();
+    const newer = await scene.publish(10);
+    await scene.backUp();
+    await scene.consume("worker", 6);
+    assert.equal(mergeOf(await scene.mergeLatest()).returning.messages, 20);
+    assert.deepEqual(await scene.consumeAll("worker", 24), [...newer.slice(6), ...old]);
+    assert.equal((await scene.mergeLatest()).status, "skipped");
+  });
+
   it("MG-51, MG-53: runs none again, unless a late acknowledgement could cost a job, and says so", async () => {
     const scene = await sceneOf("JOBS");
     const addWorkers = async (): Promise<void> => {

@@ -24,17 +24,17 @@ import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
 import { workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
-import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import { findLed } from "../swap/find-led.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
 import { type PlannedMoves, readMoves } from "./consumers/read-moves.ts";
 import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
+import { onlyConsumed, withoutFinishedJobs } from "./finished-since.ts";
 import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
-import { owedByFilter } from "./owed-by-filter.ts";
 import type { Relatives } from "./relatives.ts";
-import { lostCountOfDeliveries, unseenAfter, wereConsumed } from "./were-consumed.ts";
+import { lostCountOfDeliveries } from "./were-consumed.ts";
 import { withSaved } from "./with-saved.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {
@@ -235,7 +235,7 @@ interface Older extends Pick<MergeFacts, "backups" | "isPublished"> {
 
 async function readOlder(
   session: Session,
-  { config, given, unfinished, relatives }: MergeOrder,
+  { config, given: all, unfinished, relatives }: MergeOrder,
   {
     holder,
     live,
@@ -247,6 +247,7 @@ async function readOlder(
   >,
   { signal, cut, keepOrder: isAsked }: PlanMergeOptions,
 ): Promise<Older> {
+  const given = await withoutFinishedJobs(session, all, { live, unfinished, signal });
   // A note names a backup, but does not say why that was chosen.
   const noted = (unfinished?.backups ?? []).map(
     (one) => given.find(({ location }) => location === one.location) ?? one,
@@ -325,35 +326,4 @@ async function cannotTell(
   if (!lacksJobs || !(lastBackup instanceof RepositorySource)) return false;
   const { consumers } = await lastBackup.repository.readRecord(lastBackup.state.entry.record);
   return lostCountOfDeliveries(consumers, live.reported, restoredAt);
-}
-
-async function onlyConsumed(
-  session: Session,
-  { older, alignment, returning }: Merge,
-  live: LiveHistory,
-  { before, restoredUpTo }: { readonly before: readonly ConsumerFacts[]; readonly restoredUpTo: number },
-): Promise<boolean> {
-  if (alignment.relation !== "continued" || !removesAcknowledged(live.info.config)) return false;
-  // Again, after the messages: each that was gone by then has been delivered by now.
-  const after = await reportedConsumers(session, live.info);
-  return wereConsumed({
-    config: live.info.config,
-    gone: returning,
-    before,
-    after,
-    owed: await owedByFilter(
-      older,
-      alignment.older.placedIn(returning, older.sequences),
-      live.info.config,
-      before,
-      after,
-    ),
-    spansMerge: restoredUpTo >= older.lastSequence,
-    unseen: unseenAfter(
-      // A merge can skip sequences, which no message had.
-      Math.max(alignment.older.place(older.lastSequence) - alignment.newer.last, restoredUpTo),
-      live.sequences,
-      live.lastSequence,
-    ),
-  });
 }
