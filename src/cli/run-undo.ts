@@ -2,8 +2,9 @@ import { accountsOfRun } from "../backup/repository/accounts-of-run.ts";
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import { ExitCode, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
-import { hintWith } from "../hints/hint.ts";
+import { type Hint, hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
+import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -107,6 +108,7 @@ export async function undoStream(
     otherConsumers: consumerAccidents(entry, former),
     results,
     refusal,
+    replay: isIdle && to && !skipped.keys ? replayHint(name, skipped, to) : undefined,
     nextTry: wholeBucket
       ? askForTime(wholeBucket)
       : isIdle
@@ -163,6 +165,14 @@ function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePl
   // The summary has the command for an unclear case.
   if (!merge || config.retention === "limits" || merge.isUnclear) return undefined;
   return { why: "If it was purged all the same, name a time before that, such as that of a backup", to: takenAt };
+}
+
+/** Whoever names a time may be after messages that a consumer has skipped, or acknowledged without the work. */
+function replayHint(stream: string, { config, expected }: RestorePlan, to: Date): Hint | undefined {
+  const [consumer] = expected.consumers;
+  if (consumer === undefined || removesAcknowledged(config)) return undefined;
+  const command = suggested`relight undo ${stream} --consumer ${consumer} --at ${to.toISOString()}`;
+  return hintWith`To have a consumer get the messages since that time again, name it:\n  ${command}\n`;
 }
 
 /** What the undo of a consumer leaves to do. */

@@ -6,6 +6,7 @@ import { checkedJson } from "../../test/support/checked-json.ts";
 import { ConsumerScene, type ConsumerStage, consumerStories } from "../../test/support/consumer-stories.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { Following, stateOf } from "../../test/support/following.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
@@ -38,6 +39,28 @@ describe("relight undo --consumer", () => {
     await scene.consume("ship", 2);
     assert.equal((await scene.mergeLatest()).status, "skipped");
     assert.deepEqual(await scene.texts(), jobs.slice(26));
+  });
+
+  it("counts the backlog that an interest stream has dropped with a consumer, and prints the command for it", async () => {
+    const scene = await new UndoScene("EVENTS", story.server.session, story.repository).create({
+      retention: "interest",
+    });
+    await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
+    const events = await scene.publish(10);
+    await scene.consume("ship", 4);
+    await scene.backUp();
+    await story.server.session.api.request("CONSUMER.DELETE.EVENTS.ship");
+    await eventually(async () => assert.deepEqual(await scene.texts(), []));
+    await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
+    await scene.publish(2);
+    await scene.consume("ship", 2);
+    await scene.backUp();
+    const home = await mkdtemp(story.server.path("home-"));
+    const { stdout } = await runRelight(home, ["undo", "EVENTS", "--consumer", "ship", ...stage.flags]);
+    const [, at = ""] =
+      /no longer has up to 6 messages[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
+    assert.equal((await runRelight(home, ["undo", "EVENTS", "--at", at, "--yes", ...stage.flags])).code, 0);
+    assert.deepEqual(await scene.consumeAll("ship", 6), events.slice(4));
   });
 
   it("takes the position that a follower has seen last", async () => {

@@ -109,7 +109,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
   });
 
-  it("MG-56, MG-59: is left for a person by cluster apply, which warns before it merges", async () => {
+  it("MG-56, is left for a person by cluster apply, which warns before it merges", async () => {
     await using on = await RecoveryCluster.start({ version: "2.15", size: 3 });
     const repository = await Repository.init(new DiskStore(on.at("repository")), undefined);
     const scene = new UndoScene("S", on.session, repository);
@@ -131,7 +131,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
   });
 });
 
-it("MG-59: the restore of a site warns before it merges", async () => {
+it("the restore of a site warns before it merges", async () => {
   await using story = await SiteStory.start({ accounts: ["SHOP"] });
   await addStream(story.site, "SHOP/S", 5);
   await story.backUp();

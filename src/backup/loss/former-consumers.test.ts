@@ -66,6 +66,21 @@ describe("the positions that consumers have lost", () => {
     assert.deepEqual(told([old], { ...setBack, restores: [{ ...merge, returned: 130 }] }), []);
   });
 
+  it("CU-01: remembers the backlog that an interest stream has dropped, until messages have come back", () => {
+    const config = { name: "EVENTS", retention: "interest" } as const;
+    const successor = { config, consumers: [consumer({ created: 15, position: 210, deliveries: 10 })] };
+    assert.deepEqual(remembered([old], successor, successor)[0]?.backlog, { messages: 50, last: 200 });
+    assert.deepEqual(told([old], successor, { ...successor, restores: [{ ...merge, returned: 50 }] }), []);
+    assert.deepEqual(told([consumer({ position: 200 })], successor), []);
+  });
+
+  it("keeps a deleted consumer when a hundred others have expired since", () => {
+    const config = { inactive_threshold: 1e9 };
+    const pods = Array.from({ length: 120 }, (_, at) => consumer({ name: `pod${at}`, position: 1, config }));
+    const former = remembered([old, ...pods], { consumers: pods }, {});
+    assert.deepEqual([former.length, former[0]?.name], [100, "ship"]);
+  });
+
   it("remembers a consumer that went back by itself", () => {
     assert.deepEqual(told([old], { consumers: [consumer({ position: 0 })] }), ["went-back 150"]);
   });

@@ -66,18 +66,29 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
   const lost = (before?.record.consumers ?? []).filter(isOfApplication).flatMap((old) => {
     const successor = live.get(old.name);
     const cause = before && causeOf(old, successor, before, now);
-    return cause ? withSuccessor({ ...sighting(old, before), cause, foundAt: now.at }, successor) : [];
+    if (!before || !cause) return [];
+    const messages = old.num_pending + old.num_ack_pending;
+    const isDropped = now.config.retention === "interest" && cause !== "went-back" && messages > 0;
+    const backlog = isDropped ? { messages, last: before.record.state.last_seq } : undefined;
+    return withSuccessor({ ...sighting(old, before), cause, foundAt: now.at, backlog }, successor);
   });
   const isKnown = ({ name, delivered }: ConsumerInfo): boolean =>
     remembered.some((one) => one.name === name && one.next?.start.sequence === delivered.stream_seq + 1);
   const ahead = [...live.values()].filter((one) => now.ahead.includes(one.name) && !isKnown(one));
   const all = [...remembered, ...lost, ...ahead.map((one) => beforeSkipping(one, before, now.at))];
   const newest = new Map(all.map(({ name, foundAt }) => [name, Date.parse(foundAt)]));
-  return all
+  const open = all
     .filter((one) => one.cause === "ahead" || Date.parse(one.foundAt) > (newest.get(one.name) ?? 0) - togetherMs)
-    .filter((one) => stillMatters(one, live.get(one.name), now.config))
-    .slice(-mostRemembered);
+    .filter((one) => stillMatters(one, live.get(one.name), now.config));
+  const dropped = new Set(
+    [...open.filter(hasExpired), ...open.filter((one) => !hasExpired(one))].slice(0, -mostRemembered),
+  );
+  return open.filter((one) => !dropped.has(one));
 }
+
+/** Whether the server may have removed it, as it does with the consumer of an instance that has ended. Pure. */
+export const hasExpired = ({ cause, config }: FormerConsumer): boolean =>
+  cause === "deleted" && Number(config.inactive_threshold ?? 0) > 0;
 
 /** A consumer in a backup, as far as an undo needs it. Pure. */
 export const sighting = (
@@ -121,8 +132,9 @@ export function stillValid(
 ): readonly FormerConsumer[] {
   const { record, restores } = before;
   const moved = new Set(restores.flatMap(({ movedConsumers = [] }) => movedConsumers));
-  return (record.former ?? []).filter(({ name, cause, foundAt }) => {
-    if (moved.has(name)) return false;
+  const hasReturned = restores.some(({ returned }) => returned > 0);
+  return (record.former ?? []).filter(({ name, cause, foundAt, backlog, next }) => {
+    if (moved.has(name) || (backlog && next && hasReturned)) return false;
     // Skipped messages are a loss, which only an undo or a release ends.
     if (cause === "ahead") return restores.length === 0 || keepsSequences(before, now);
     return keepsSequences(before, now) && Date.parse(now.at) - Date.parse(foundAt) < rememberedMs;
@@ -186,13 +198,13 @@ function startOf({ config, created, delivered }: ConsumerInfo): ConsumerStart {
 
 /** A successor that has skipped nothing needs no undo once it has caught up. A work queue has only unfinished jobs. */
 function stillMatters(
-  { cause, position, next }: FormerConsumer,
+  { cause, position, next, backlog }: FormerConsumer,
   live: ConsumerInfo | undefined,
   { retention }: StreamConfig,
 ): boolean {
   // A person who deletes a consumer that was ahead has chosen another position.
   if (cause === "ahead") return live !== undefined && live.delivered.stream_seq + 1 >= (next?.start.sequence ?? 0);
-  if (!live || !next) return true;
+  if (!live || !next || backlog) return true;
   const hasSkipped = (next.start.sequence ?? Number.POSITIVE_INFINITY) > position + 1;
   return retention !== "workqueue" && (hasSkipped || live.delivered.stream_seq < position);
 }

@@ -66,7 +66,8 @@ export function registerRelease(parent: Command): void {
       .summary("give up a hold, or the last backup before a loss")
       .description(
         "For a snapshot, ends `relight hold`. For a stream (ORDERS or APP/ORDERS), gives up the backups that are kept because it was\n" +
-          "deleted, was created anew, went back or lost messages. No other command gives those up.",
+          "deleted, was created anew, went back or lost messages. No other command gives those up. It also ends the listing of\n" +
+          "its consumers that were deleted or created again.",
       ),
   )
     .addOption(flagOption("lostIn"))
@@ -141,10 +142,11 @@ function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {
     printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
 }
 
-function printReleasedStream({ entry, kept, isGone, skipping }: ReleasePlan, dryRun: boolean): void {
+function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dryRun: boolean): void {
   const { account, stream } = entry;
-  const who = skipping && consumerNames(skipping.map((name) => ({ name })));
-  if (who) printText(`${dryRun ? "Would accept" : "Accepted"} that ${who} of ${account}/${stream} skipped messages.\n`);
+  const who = consumers && consumerNames(consumers.map((name) => ({ name })));
+  if (who)
+    printText(`${dryRun ? "Would release" : "Released"} the earlier position of ${who} of ${account}/${stream}.\n`);
   if (kept.length === 0) {
     if (!who) printText(`Nothing to release: no earlier ${stream} is kept.\n`);
     return;

@@ -1,7 +1,7 @@
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { hintWith } from "../../hints/hint.ts";
+import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { type Accident, accidentText, isLaterLimit } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
@@ -55,6 +55,8 @@ export interface UndoneStream extends StreamAccidents {
   readonly results: readonly StreamRestoreResult[];
   readonly refusal: RelightError | undefined;
   readonly nextTry: NextTry | undefined;
+  /** If a time brought no message back: the command that takes a consumer to that time. */
+  readonly replay: Hint | undefined;
   readonly exitCode: ExitCode;
 }
 
@@ -152,6 +154,7 @@ function printUndone(undone: UndoneStream): void {
   // The summary names a later limit.
   printEarlier({ ...undone, accidents: undone.accidents.filter((one) => !isLaterLimit(one, undone.accidents)) });
   if (undone.nextTry) printNextTry(undone.name, undone.nextTry);
+  if (undone.replay) printText(suggest(undone.replay));
   if (undone.refusal) reportError(undone.refusal);
   printLossSummary(lossReportOf(undone.results));
   printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));

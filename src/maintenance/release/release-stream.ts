@@ -31,8 +31,8 @@ export interface ReleasePlan {
   readonly isGone: boolean;
   /** The backups that are kept until they are released, newest first. */
   readonly kept: readonly KeptStream[];
-  /** The consumers that have skipped messages, because they were ahead of the stream until publishers passed them. */
-  readonly skipping?: readonly string[] | undefined;
+  /** The consumers whose lost positions are given up. */
+  readonly consumers?: readonly string[] | undefined;
 }
 
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
@@ -98,13 +98,13 @@ async function planOf(repository: Repository, entry: StreamEntry, isNamed: boole
     const { takenAt, live } = await repository.readRecord(earlier.record);
     kept.push({ takenAt, messages: live.count, reason: earlier.reason });
   }
-  const skipping = (record.former ?? []).filter((one) => hasSkipped(one, record)).map(({ name }) => name);
-  return { entry, isGone, kept, ...(skipping.length > 0 && { skipping: [...new Set(skipping)] }) };
+  const consumers = (record.former ?? []).filter((one) => canBeGivenUp(one, record)).map(({ name }) => name);
+  return { entry, isGone, kept, ...(consumers.length > 0 && { consumers: [...new Set(consumers)] }) };
 }
 
 /** One that is still ahead goes on skipping, so its position has to stay. */
-const hasSkipped = ({ name, cause }: FormerConsumer, { consumers, state }: StreamRecord): boolean =>
-  cause === "ahead" && !consumers.some((one) => one.name === name && isAhead(one, state.last_seq));
+const canBeGivenUp = ({ name, cause }: FormerConsumer, { consumers, state }: StreamRecord): boolean =>
+  cause !== "ahead" || !consumers.some((one) => one.name === name && isAhead(one, state.last_seq));
 
 /** Until the next backup, only the record of that restore shows the loss. */
 async function isPartlyRestored(repository: Repository, entry: StreamEntry): Promise<boolean> {
@@ -135,8 +135,8 @@ export async function releaseStreams(
   const plans = await planReleases(repository, wanted);
   const entries = new Map(run.known);
   let isChanged = false;
-  await inParallel(plans, atOnce, async ({ entry, isGone, kept, skipping }) => {
-    if (kept.length === 0 && !skipping) return;
+  await inParallel(plans, atOnce, async ({ entry, isGone, kept, consumers }) => {
+    if (kept.length === 0 && !consumers) return;
     const { account, stream, takenAt } = entry;
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];
     if (until) await writeRelease(repository, { account, stream, until });
@@ -152,7 +152,7 @@ export async function releaseStreams(
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
   const known = await repository.readRecord(entry.record);
-  const former = known.former?.filter((one) => !hasSkipped(one, known));
+  const former = known.former?.filter((one) => !canBeGivenUp(one, known));
   const { record, packs } = await storeRecord(run, { ...known, before: [], former });
   return { ...entry, beforeLosses: undefined, record, packs };
 }

@@ -36,10 +36,10 @@ export interface ConsumerMove {
   readonly unsure: number;
   /** Messages that it was about to get again, and now skips. */
   readonly skipped: number;
-  /** Messages after its position that it has not had, and that the stream no longer has. With a filter: at most. */
+  /** Messages after its position that it has not had, and that the stream no longer has. */
   readonly gone: number;
-  /** It has a filter. */
-  readonly isFiltered: boolean;
+  /** `gone` is an upper bound: nothing shows the subjects of those messages, or who has acknowledged them. */
+  readonly mayBeFewerGone: boolean;
   /** The counts include messages that its filter leaves out, because there were too many to read. */
   readonly isEstimate: boolean;
   /** Why it gets no redeliveries, although going back repeats messages: one of its settings, or `keep-order`, for example. */

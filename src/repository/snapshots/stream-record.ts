@@ -98,6 +98,8 @@ export interface FormerConsumer {
   readonly backup?: string | undefined;
   /** The time of that backup's last message, by the server's clock. The position says nothing about later ones. */
   readonly lastTime?: string | undefined;
+  /** Of an interest stream, which drops them with the consumer: how many messages up to `last` were waiting for it. */
+  readonly backlog?: { readonly messages: number; readonly last: number } | undefined;
   /** The consumer that has the name next. */
   readonly next?: { readonly created: string; readonly start: ConsumerStart } | undefined;
   /** Of one that is ahead: it has had so many deliveries since that position. */

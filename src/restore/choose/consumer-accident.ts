@@ -1,3 +1,4 @@
+import { hasExpired } from "../../backup/loss/former-consumers.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
@@ -11,13 +12,13 @@ export interface ConsumerAccident extends Pick<StreamEntry, "account" | "stream"
   readonly backup: string | null;
 }
 
-/** One for each consumer, the last one first. Pure. */
+/** One for each consumer, the last one first. One that has expired counts only once an application wants it again. Pure. */
 export function consumerAccidents(
   { account, stream }: Pick<StreamEntry, "account" | "stream">,
   former: readonly FormerConsumer[],
 ): readonly ConsumerAccident[] {
   return Array.from(
-    Map.groupBy(former.toReversed(), ({ name }) => name),
+    Map.groupBy(former.filter((one) => !hasExpired(one)).toReversed(), ({ name }) => name),
     ([consumer, own]) => {
       const [last, first] = [own[0], own.at(-1)] as [FormerConsumer, FormerConsumer];
       return { account, stream, consumer, kind: last.cause, backup: first.backup ?? null };

@@ -2,6 +2,7 @@ import { countText } from "../../text/text.ts";
 import type { MergePlan } from "../plan/restore-plan.ts";
 import { overtakenNotes } from "../send/publish/recreate-consumers.ts";
 import type { Swapped } from "../swap/swap.ts";
+import { goneOnNotes } from "./consumers/reset-consumer.ts";
 import { summaryOf, withLateRepeats } from "./merge-summary.ts";
 import type { MergedContent } from "./merged-content.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -38,6 +39,12 @@ export function swapSummary(
   const late = others.reduce((sum, one) => sum + one.history.sequences.count, 0);
   const notes = [
     ...(others.length > 0 ? [latecomerNote(late)] : []),
+    ...(moved?.moves ?? []).flatMap((move) =>
+      goneOnNotes(
+        move,
+        first?.consumers.find(({ name }) => name === move.name),
+      ),
+    ),
     ...overtakenNotes(swapped.overtaken),
     ...swapped.notes,
   ];

@@ -91,12 +91,20 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
       again: count("again"),
       unsure: Math.min(count("unsure"), deliveriesOf(former)),
       skipped: count("skipped"),
-      gone: decision.gone.count,
-      isFiltered: subjects.length > 0,
+      gone: Math.max(decision.gone.count, droppedWith(former, stream)),
+      mayBeFewerGone: subjects.length > 0 || former.some(({ backlog }) => backlog),
       isEstimate,
       because,
     },
   };
+}
+
+/** What an interest stream has dropped with earlier consumers. A successor seems to have passed those messages. */
+function droppedWith(former: readonly FormerConsumer[], { sequences }: History): number {
+  const counts = former.map(({ position, backlog: { messages, last } = { messages: 0, last: position } }) =>
+    Math.min(messages, last - position - sequences.above(position).upTo(last).count),
+  );
+  return counts.reduce((sum, count) => sum + Math.max(0, count), 0);
 }
 
 const deliveriesOf = (former: readonly FormerConsumer[]): number =>

@@ -46,8 +46,14 @@ export async function resetConsumer(
     throw error;
   }
   if (!live) return await resume(api, stream, move);
-  const more = kept ? 0 : live.delivered.stream_seq - (move.from ?? 0);
-  return more > 0 ? [`it had gone on since the plan, so it gets up to ${countText(more, "more message")} again`] : [];
+  return goneOnNotes(move, live);
+}
+
+/** What a consumer repeats beyond its plan. `last`: the consumer just before it was moved. Pure. */
+export function goneOnNotes({ name, kept, from }: ConsumerMove, last: ConsumerInfo | undefined): readonly string[] {
+  const more = kept || !last ? 0 : last.delivered.stream_seq - (from ?? 0);
+  const text = `consumer "${name}" had gone on since the plan, so it gets up to ${countText(more, "more message")} again`;
+  return more > 0 ? [text] : [];
 }
 
 async function findConsumer(api: JetStreamApi, stream: string, name: string): Promise<ConsumerInfo | undefined> {

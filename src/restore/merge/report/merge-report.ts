@@ -61,7 +61,7 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
   const { stream, action, changes, warnings } = plan;
   if (action === "skip" || !move) {
     return block(
-      `The consumer is left as it is: it has missed no message of "${stream}", and repeats none.`,
+      `The consumer is left as it is. Of the messages that "${stream}" has now, it has missed none and repeats none.`,
       move?.gone ? [goneLine(move)] : [],
     );
   }

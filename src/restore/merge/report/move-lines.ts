@@ -35,9 +35,9 @@ export const skippedLine = ({ skipped, isEstimate }: ConsumerMove): string =>
   skipped > 0 ? `It skips ${amount(skipped, isEstimate)} that it had acknowledged by then.` : "It skips no message.";
 
 /** Pure. */
-export const goneLine = ({ gone, isFiltered }: ConsumerMove): string =>
+export const goneLine = ({ gone, mayBeFewerGone }: ConsumerMove): string =>
   gone > 0
-    ? `The stream no longer has ${amount(gone, isFiltered)} that it should get.`
+    ? `The stream no longer has ${amount(gone, mayBeFewerGone)} that it should get.`
     : "The stream has all messages that it should get.";
 
 function sequencesText({ kept }: ConsumerMove): string {
