@@ -25,6 +25,7 @@ async function followSteps(site: MqttSite, steps: string): Promise<void> {
   await site.paste(3, steps);
   await site.restart();
   await whenLed(site);
+  assert.match(await site.relight(0, "undo"), /No stream has lost/);
   await site.assertWorks();
   assert.match(await site.relight(0, "undo"), /No stream has lost/);
   await site.relight(0, "backup");
@@ -69,6 +70,19 @@ describe("the server's MQTT", () => {
       await followSteps(site, await site.relight(1, "undo", accident.split(".")[1] as string));
     });
   }
+
+  it("lists no loss after a cluster has gone back past a backup of the accident", async () => {
+    await using site = await MqttSite.start("2.14", 3);
+    await site.fill();
+    await site.relight(0, "backup");
+    await request(site, "STREAM.PURGE.$MQTT_rmsgs");
+    await request(site, "STREAM.DELETE.$MQTT_out");
+    await site.restart();
+    await whenLed(site);
+    await site.fill();
+    await site.relight(16, "backup");
+    await followSteps(site, await site.relight(1, "undo", "$MQTT_out"));
+  });
 
   it("is replaced neither in part, nor under a client with a clean session", async () => {
     await using site = await MqttSite.start("2.15");

@@ -17,13 +17,15 @@ describe("the server's MQTT", () => {
     assert.doesNotMatch(await site.relight(0, "undo"), /MQTT/);
 
     await site.restart({ loseDisks: true });
-    await site.subscribeDevices();
+    // The new streams get further than the old ones were.
+    for (let round = 0; round < 3; round++) await site.fill();
     // From now on, `latest` is a backup of the new streams.
     await site.relight(16, "backup");
     const steps = await site.relight(1, ...merge);
     await site.restart({ mqtt: false });
     assert.match(await site.paste(3, steps), /WRONG: MQTT does not work until the server has been restarted/);
     await site.restart();
+    assert.doesNotMatch(await site.relight(0, "undo"), /MQTT/);
     await site.assertWorks();
     await site.relight(0, "backup");
     await site.relight(0, "status");

@@ -240,6 +240,18 @@ export const inEffect = (restores: readonly RestoreRecord[]): readonly RestoreRe
   );
 
 /**
+ * Whether a stream was created or replaced from another state than its last backup, which then says nothing about it.
+ * `restores`: see {@link restoresSince}. `takenAt`: of that backup's record. Pure.
+ */
+export function isSuperseded(restores: readonly RestoreRecord[], takenAt: string): boolean {
+  const current = inEffect(restores);
+  // A restore from a directory names no backups.
+  const hasLast = ({ backups, undoes }: RestoreRecord): boolean =>
+    (backups.length > 0 ? backups : undoes).some((time) => time >= takenAt);
+  return current.some(({ action }) => action === "create" || action === "replace") && !current.some(hasLast);
+}
+
+/**
  * Whether a restore has brought back what a loss took, on the servers that are backed up. `restores`: see
  * {@link restoresSince}. `before`: the last backup before that loss. Pure.
  */

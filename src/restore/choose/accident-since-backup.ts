@@ -10,6 +10,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
   isMadeBy,
+  isSuperseded,
   isUndone,
   type RestoreRecord,
   type restoresSince,
@@ -54,9 +55,16 @@ export async function accidentSinceBackup(
   const later = { ...(await lookAtLive(search, last, known, info)), markers };
   // After an append, the stream still lacks the old sequences.
   const isAppended = restored?.action === "append" && isUndone(search.since(last), last);
+  // After a restart, a cluster may tell the creation time of the backup again.
+  const isSame = later.isRestored || info.created === known.created;
+  // A restore of an earlier state is no accident. An undo that names the stream takes it back, if that can be merged.
+  const mayTakeBack = evenSmall && !isMqttStream(last.stream);
+  const isSetBack = isSame && !mayTakeBack && isSuperseded(search.since(last), known.takenAt);
   const kind =
-    (isAppended ? undefined : lossBetween(known, later, evenSmall)) ?? (restored && lossSince(restored, last, later));
-  const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isUndone(search.since(last), last);
+    (isAppended || isSetBack ? undefined : lossBetween(known, later, evenSmall)) ??
+    (restored && lossSince(restored, last, later.info, isSame));
+  const isSettled = isSetBack || isUndone(search.since(last), last);
+  const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isSettled;
   const keys = mayHaveDeletions && (await massDeletion(search, last, base, count, evenSmall));
   if (keys) {
     const during = keys.start === base.entry ? [] : await backupsBetween(search.repository, keys.start, last.takenAt);
@@ -167,14 +175,16 @@ export async function lastStates(search: Search, last: StreamEntry): Promise<Str
   return [...states.filter((state) => state !== undefined), { entry: last }];
 }
 
-/** A loss after a restore that no backup has followed. */
+/** A loss after a restore that no backup has followed. `isSame`: nobody has created the stream again since. */
 function lossSince(
   { at, after }: RestoreRecord,
   last: StreamEntry,
-  { info, isRestored }: LaterStream,
+  info: StreamInfo,
+  isSame: boolean,
 ): LossKind | undefined {
   if (at <= last.takenAt || after.messages === 0) return undefined;
-  if (!isRestored) return "created-anew";
+  if (!isSame) return "created-anew";
+  if (info.state.last_seq < after.lastSequence) return "went-back";
   // Devices that return write all their sessions again.
   if (isMqttStream(info.config.name)) return undefined;
   const { retention = "limits" } = info.config;
