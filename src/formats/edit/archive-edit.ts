@@ -12,6 +12,8 @@ import type { Obfuscator } from "./obfuscator.ts";
 export interface ConsumerChange {
   readonly name: string;
   readonly fields: Readonly<Record<string, unknown>>;
+  /** Its state counts one delivery, so that no server starts it by its deliver policy again. */
+  readonly keepsStart?: true | undefined;
 }
 
 /** An edit of an archive's content. An empty edit keeps everything. */

@@ -7,6 +7,7 @@ import {
   placed,
   renameConsumerFilters,
   renumberedStart,
+  withPosition,
 } from "./edit-consumers.ts";
 
 export interface EditedConsumers {
@@ -86,6 +87,7 @@ export class ConsumerEditor {
     const change = this.#edit.changeConsumers?.find(({ name }) => name === consumer.name);
     if (change === undefined) return consumer;
     const config = Object.entries({ ...consumer.config, ...change.fields });
-    return { ...consumer, config: Object.fromEntries(config.filter(([, value]) => value !== null)) };
+    const state = change.keepsStart && consumer.state ? withPosition(consumer.state, consumer.config) : consumer.state;
+    return { ...consumer, state, config: Object.fromEntries(config.filter(([, value]) => value !== null)) };
   }
 }

@@ -64,6 +64,16 @@ export function placed(consumer: ArchivedConsumer): ArchivedConsumer {
 }
 
 /**
+ * A server takes a state of zeros for none, and then starts the consumer by its deliver policy. One delivery also tells
+ * the restored consumer from one that a controller has created.
+ */
+export function withPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
+  if (state.delivered.consumer > 0 || (config.deliver_policy ?? "all") === "all") return state;
+  const begun = { consumer: 1, stream: state.delivered.stream };
+  return { ...state, delivered: begun, ackFloor: begun };
+}
+
+/**
  * Adapts a consumer that starts at a sequence to renumbered messages: it starts at the new number of the first message
  * from there on. Pure.
  */

@@ -2,8 +2,6 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
-import { parseServerVersion } from "../../jetstream/server-version.ts";
-import { mqttStart } from "../plan/mqtt-start.ts";
 import { judgeSessions } from "./check-sessions.ts";
 import { decideMqtt, type MqttCase } from "./decide-mqtt.ts";
 import { timeBeforeLosses } from "./mqtt-losses.ts";
@@ -73,22 +71,4 @@ describe("the sessions of a restored MQTT", () => {
     );
     assert.match(notes.join(), /nats consumer rm '\$MQTT_msgs' of-b$/);
   });
-});
-
-it("MQ-9: a consumer without a delivery keeps its start in a cluster that would move it", () => {
-  const start = (stream: string, version: string, deliveries: number, clustered = true) => {
-    const delivered = { consumer_seq: deliveries, stream_seq: 7 };
-    const consumer = {
-      name: "c",
-      config: { deliver_policy: "new" },
-      state: { delivered, ack_floor: delivered, pending: 0 },
-    };
-    return mqttStart(stream, consumer, { clustered, version: parseServerVersion(version) ?? assert.fail() })
-      .opt_start_seq;
-  };
-  assert.equal(start("$MQTT_msgs", "2.10.26", 0), 8);
-  assert.equal(start("$MQTT_msgs", "2.10.26", 1), undefined);
-  assert.equal(start("$MQTT_msgs", "2.10.26", 0, false), undefined);
-  assert.equal(start("$MQTT_msgs", "2.15.1", 0), undefined);
-  assert.equal(start("ORDERS", "2.10.26", 0), undefined);
 });

@@ -4,11 +4,11 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { adaptConsumer } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "./account-limits.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { consumerNames } from "./consumer-names.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
-import { mqttStart } from "./mqtt-start.ts";
 import type { ConsumersPlan, RestoreTarget } from "./restore-plan.ts";
 
 /**
@@ -42,8 +42,7 @@ export function planConsumers(
       continue;
     }
     const home = { stream: config, version: target.version, limits: limitsFor(target.account, config) };
-    const { fields: adapted, notes, refusal } = adaptConsumer(consumer.config, home);
-    const fields = { ...adapted, ...mqttStart(config.name, consumer, target) };
+    const { fields, notes, refusal } = adaptConsumer(consumer.config, home);
     const reason = isStreamName(consumer.name)
       ? (refusal ?? fit.reasonAgainst(consumer.name, consumer.config))
       : "its name is not valid";
@@ -52,10 +51,27 @@ export function planConsumers(
       warnings.push(`consumer "${consumer.name}" is left out: ${reason}${howToCreate(consumer)}`);
       continue;
     }
-    if (Object.keys(fields).length > 0) change.push({ name: consumer.name, fields });
+    if (mayStartAgain(consumer, target)) change.push({ name: consumer.name, fields, keepsStart: true });
+    else if (Object.keys(fields).length > 0) change.push({ name: consumer.name, fields });
     for (const note of notes) warnings.push(`consumer "${consumer.name}": ${note}`);
   }
   return { leaveOut, change, warnings: [...warnings, ...fit.warnings] };
+}
+
+/** The deliver policies that choose a later start once the stream has more messages. */
+const movingPolicies: ReadonlySet<unknown> = new Set(["new", "last", "last_per_subject"]);
+
+/**
+ * In a cluster before 2.15, a restored consumer that has had no delivery can start by its policy again, at once or after
+ * a restart. It then skips the messages that wait for it. Pure.
+ */
+export function mayStartAgain(
+  { config, state }: ConsumerFacts,
+  { clustered, version }: Pick<RestoreTarget, "clustered" | "version">,
+): boolean {
+  const isUnstarted = state?.delivered.consumer_seq === 0 && !config.mem_storage;
+  const isForgotten = clustered && versionRules(version).electsEmptyConsumers;
+  return isUnstarted && isForgotten && movingPolicies.has(config.deliver_policy);
 }
 
 /** A consumer that is left out loses its position: says where a new one has to start. */

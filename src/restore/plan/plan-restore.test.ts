@@ -294,3 +294,24 @@ it("MG-55: the plan of a work queue says which finished jobs it keeps or hands o
   ]);
   assert.deepEqual(plan({ source }).warnings, []);
 });
+
+describe("a consumer that has had no delivery", () => {
+  const changesOf = (deliver_policy: string, deliveries: number, version: string, clustered = true) => {
+    const delivered = { consumer_seq: deliveries, stream_seq: 0 };
+    const state = { delivered, ack_floor: delivered, pending: 0 };
+    const consumers = [{ name: "C", config: { durable_name: "C", ack_policy: "explicit", deliver_policy }, state }];
+    return plan({ facts: { consumers }, target: { clustered }, version }).consumerEdit.change;
+  };
+
+  it("keeps its start and its policy in a cluster before 2.15", () => {
+    for (const policy of ["new", "last"])
+      assert.deepEqual(changesOf(policy, 0, "2.10.26"), [{ name: "C", fields: {}, keepsStart: true }]);
+  });
+
+  it("is not changed where it would start at the same message", () => {
+    assert.deepEqual(changesOf("all", 0, "2.10.26"), []);
+    assert.deepEqual(changesOf("new", 1, "2.10.26"), []);
+    assert.deepEqual(changesOf("new", 0, "2.10.26", false), []);
+    assert.deepEqual(changesOf("new", 0, "2.15.1"), []);
+  });
+});

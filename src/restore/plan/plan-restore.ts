@@ -124,8 +124,9 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
 /** Merges the changes to each consumer into one. */
 function merged(changes: readonly ConsumerChange[]): ConsumerChange[] {
   const byName = new Map<string, ConsumerChange>();
-  for (const { name, fields } of changes) {
-    byName.set(name, { name, fields: { ...byName.get(name)?.fields, ...fields } });
+  for (const change of changes) {
+    const earlier = byName.get(change.name);
+    byName.set(change.name, { ...earlier, ...change, fields: { ...earlier?.fields, ...change.fields } });
   }
   return [...byName.values()];
 }

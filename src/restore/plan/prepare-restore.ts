@@ -249,11 +249,17 @@ function asSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan)
   const within = withoutConsumersAhead(facts);
   const from = new Map(setBack.map((one) => [one.name, one.from]));
   for (const { name, state } of consumersAhead(facts)) if (state) from.set(name, state.delivered.stream_seq);
-  const consumers = within.consumers.map((consumer) => ({
-    ...consumer,
-    ...(from.has(consumer.name) ? { setBackFrom: from.get(consumer.name) } : {}),
-    config: withFields(consumer.config, consumerEdit.change.find(({ name }) => name === consumer.name)?.fields ?? {}),
-  }));
+  const consumers = within.consumers.map((consumer) => {
+    const { fields = {}, keepsStart } = consumerEdit.change.find(({ name }) => name === consumer.name) ?? {};
+    const { state } = consumer;
+    const begun = keepsStart && state && { ...state.delivered, consumer_seq: 1 };
+    return {
+      ...consumer,
+      ...(from.has(consumer.name) ? { setBackFrom: from.get(consumer.name) } : {}),
+      ...(begun && { state: { ...state, delivered: begun, ack_floor: begun } }),
+      config: withFields(consumer.config, fields),
+    };
+  });
   return { ...within, consumers };
 }
 

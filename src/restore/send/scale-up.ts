@@ -47,12 +47,13 @@ export function withOneReplica(
 
 /** Returns the plan's changes of consumers. No consumer keeps more replicas than `sent` has. Pure. */
 export function consumerChanges({ plan, facts }: PreparedRestore, sent: StreamConfig): readonly ConsumerChange[] {
-  const fields = new Map(plan.consumerEdit.change.map((one) => [one.name, one.fields]));
+  const changes = new Map(plan.consumerEdit.change.map((one) => [one.name, one]));
   for (const { name, config } of facts.consumers) {
+    const change = changes.get(name);
     if (Number(config.num_replicas) > (sent.num_replicas ?? 1))
-      fields.set(name, { ...fields.get(name), num_replicas: 0 });
+      changes.set(name, { ...change, name, fields: { ...change?.fields, num_replicas: 0 } });
   }
-  return [...fields].map(([name, fields]) => ({ name, fields }));
+  return [...changes.values()];
 }
 
 /**

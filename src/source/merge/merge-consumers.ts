@@ -1,4 +1,5 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { withPosition } from "../../formats/edit/edit-consumers.ts";
 import { type ConsumerState, pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -212,14 +213,4 @@ export function stateAt(
     pending: pending.build(),
     redelivered: fresh.redelivered,
   };
-}
-
-/**
- * A server takes a state of zeros for none, and then starts the consumer by its deliver policy. One delivery also tells
- * the restored consumer from one that a controller has created.
- */
-export function withPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
-  if (state.delivered.consumer > 0 || (config.deliver_policy ?? "all") === "all") return state;
-  const begun = { consumer: 1, stream: state.delivered.stream };
-  return { ...state, delivered: begun, ackFloor: begun };
 }

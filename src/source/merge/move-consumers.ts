@@ -1,7 +1,8 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { withPosition } from "../../formats/edit/edit-consumers.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
-import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt, withPosition } from "./merge-consumers.ts";
+import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt } from "./merge-consumers.ts";
 
 /**
  * Puts consumers of a merged stream where their moves say. They may have gone on since the moves were planned.
