@@ -23,7 +23,11 @@ describe("the server's MQTT", () => {
     await site.relight(16, "backup");
     const steps = await site.relight(1, ...merge);
     await site.restart({ mqtt: false });
-    assert.match(await site.paste(3, steps), /WRONG: MQTT does not work until the server has been restarted/);
+    const keptAway = Math.floor(Date.now() / 1_000) * 1_000;
+    const result = await site.paste(3, steps);
+    assert.match(result, /WRONG: MQTT does not work until the server has been restarted/);
+    const [, until] = /\$MQTT_msgs: anything .* and (.*) \(after the backup, before the restore\)/.exec(result) ?? [];
+    assert.ok(Date.parse(until ?? "") >= keptAway, `MQ-9: ${result}`);
     await site.restart();
     assert.doesNotMatch(await site.relight(0, "undo"), /MQTT/);
     await site.assertWorks();

@@ -148,6 +148,7 @@ function perStream(gaps: readonly DataGap[], text: (gap: DataGap) => string): re
       .at(-1) as string,
     messages: gaps.some(({ messages }) => messages === null) ? null : known,
     atLeast: known,
+    endsAtRestore: gaps.some(({ endsAtRestore }) => endsAtRestore) || undefined,
   };
   return [{ text: `${all.stream}: ${text(all)}` }];
 }
@@ -165,7 +166,8 @@ function gapText(gap: DataGap): string {
   const [from, until] = [gap.from === null ? "the backup" : timeText(gap.from), timeText(gap.until)];
   const window = from === until ? `around ${until}` : `between ${from} and ${until}`;
   const amount = amountOf(gap);
+  const end = gap.endsAtRestore ? "restore" : "loss";
   return amount
     ? `${amount}, written ${window}.`
-    : `anything written ${window} (after the backup, before the loss). The amount is unknown, and may be zero.`;
+    : `anything written ${window} (after the backup, before the ${end}). The amount is unknown, and may be zero.`;
 }

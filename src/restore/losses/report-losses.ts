@@ -1,6 +1,7 @@
 import { Flag } from "../../hints/flag.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { entryWord } from "../plan/keys-plan.ts";
@@ -175,6 +176,9 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
   const { merge, keys, config } = plan;
   // A mirror copies again what it lacks, and a sealed stream got nothing.
   if (config.mirror || config.sealed) return [];
+  // A server acknowledges and drops the messages for sessions that it has lost, so the safety backup lacks them.
+  if (plan.stream === MqttStream.messages && plan.action === "replace" && facts.done)
+    return [{ from: source.oldest ?? source.lastTime, until: facts.endedAt, messages: null, endsAtRestore: true }];
   const unknownWrites = keys?.to &&
     keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
   if (!hadLoss(facts)) return unknownWrites ? [unknownWrites] : [];

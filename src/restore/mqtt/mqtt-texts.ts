@@ -32,7 +32,7 @@ function steps(backup: MqttBackup): string {
         ]
       : backup.directories.map((directory) => shellCommand`relight stream restore ${directory} --if-exists replace`);
   return [
-    "Replace all of them. That gives up the sessions and messages since that backup, which a safety backup keeps.",
+    "Replace all of them. That gives up the sessions and messages since that backup. A safety backup keeps only what the streams have now.",
     '1. Keep the devices away: restart every server that has an "mqtt" block without that block.',
     `2. Replace ${"moment" in backup ? "the streams" : `each ${mqttPattern} stream from its directory`}:`,
     ...commands.map((command) => `   ${command}`),

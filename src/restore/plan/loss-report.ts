@@ -63,6 +63,8 @@ export interface DataGap extends OfStream {
   readonly isOfDirectory?: true | undefined;
   /** The loss was no later than this. */
   readonly until: string;
+  /** The loss went on until the restore, which is `until`. */
+  readonly endsAtRestore?: true | undefined;
   /** Null: unknown, and perhaps none. */
   readonly messages: number | null;
   /** If the number is unknown: so many were seen in the stream. */
