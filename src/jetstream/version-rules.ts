@@ -85,6 +85,8 @@ export interface VersionRules {
   readonly takesNoLimitForZero: boolean;
   /** MQTT clears a retained message by storing an empty one, and deleting that (2.12.8; not 2.11.11). */
   readonly storesClearedRetained: boolean;
+  /** The `Nats-Msg-Id` of an MQTT message of QoS 2 is the sequence that it had in `$MQTT_qos2in` (seen from 2.15.2 on). */
+  readonly numbersQos2Messages: boolean;
 }
 
 export function versionRules(version: ServerVersion): VersionRules {
@@ -120,6 +122,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),
     storesClearedRetained: isAtLeast(version, 2, 12, 8),
+    numbersQos2Messages: v2,
     namesUsers: isAtLeast(version, 2, 10),
     takesNoLimitForZero:
       isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 14, 3) && !(version.minor === 12 && version.patch >= 12),

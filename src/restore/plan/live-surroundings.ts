@@ -7,6 +7,7 @@ import type { BackupDescription } from "../../source/backup-source.ts";
 import { notesWithFaults } from "./fault.ts";
 import { type LiveContent, sequencesOf } from "./live-content.ts";
 import type { LiveCopy } from "./live-copies.ts";
+import { mqttGap } from "./mqtt-gap.ts";
 import { copyText, keepsCreated, planCopies } from "./plan-copies.ts";
 import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
 import { staleReadFaults } from "./receiving-streams.ts";
@@ -50,7 +51,9 @@ export function withSurroundings(
     copies.some((copy) => copy.kind === "mirror" && !copy.stream.includes("/") && copy.seen > last);
   const skipped =
     `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
-    "because a copy has seen those before";
+    (mqttGap(stream, target.version) > 0
+      ? "so that the server takes no new message of QoS 2 for a duplicate"
+      : "because a copy has seen those before");
   const liveLast = live.existing?.state.last_seq ?? 0;
   const restart = `restart ordered consumers and watchers: they would skip new messages up to sequence ${liveLast}`;
   const isReadAhead = action === "replace" && liveLast > expected.streamLastSequence && live.hasOrdered;

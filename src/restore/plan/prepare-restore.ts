@@ -18,6 +18,7 @@ import { raisedLimits } from "./choices.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
 import { type LiveSurroundings, withSurroundings } from "./live-surroundings.ts";
+import { mqttGap } from "./mqtt-gap.ts";
 import { restoreName } from "./plan-config.ts";
 import { highestSeen } from "./plan-copies.ts";
 import { planRestore } from "./plan-restore.ts";
@@ -161,8 +162,11 @@ export const reopened = (prepared: PreparedRestore): PreparedRestore =>
   withContent({ ...prepared, closing: undefined }, prepared.content);
 
 /** New messages must come after this sequence. A mirror fetches the messages that had its sequences again. Pure. */
-export function continuesAfter({ live, backup, edit, options }: RestoreBasis): number {
-  return (options.config ?? edit?.config ?? backup.config).mirror ? 0 : highestSeen(live.copies, live.existing);
+export function continuesAfter({ live, backup, edit, options, target }: RestoreBasis): number {
+  const { name, mirror } = options.config ?? edit?.config ?? backup.config;
+  const gap = mqttGap(name, target.version);
+  const seen = mirror ? 0 : highestSeen(live.copies, live.existing);
+  return gap > 0 ? Math.max(seen, backup.facts.streamLastSequence + gap) : seen;
 }
 
 function endingAt(facts: ArchiveFacts, last: number): ArchiveFacts {
