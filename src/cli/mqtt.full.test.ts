@@ -71,17 +71,15 @@ describe("the server's MQTT", () => {
     });
   }
 
-  it("lists no loss after a cluster has gone back past a backup of the accident", async () => {
+  it("lists no loss after a cluster has gone back past a backup of an unreported purge", async () => {
     await using site = await MqttSite.start("2.14", 3);
     await site.fill();
     await site.relight(0, "backup");
-    await request(site, "STREAM.PURGE.$MQTT_rmsgs");
-    await request(site, "STREAM.DELETE.$MQTT_out");
-    await site.restart();
-    await whenLed(site);
+    const before = new Date().toISOString();
+    await request(site, "STREAM.PURGE.$MQTT_msgs");
     await site.fill();
-    await site.relight(16, "backup");
-    await followSteps(site, await site.relight(1, "undo", "$MQTT_out"));
+    await site.relight(0, "backup");
+    await followSteps(site, await site.relight(1, "undo", "$MQTT_msgs", "--at", before));
   });
 
   it("MQ-10: drops no new message if the backup of $MQTT_qos2in is the earlier one", async () => {
