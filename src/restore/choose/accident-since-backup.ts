@@ -24,7 +24,7 @@ import { lostCountOfDeliveries } from "../merge/were-consumed.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
 import { backupsBetween, countLiveKeys, deletionSince, followedAround } from "./deleted-keys.ts";
-import { type LaterStream, lossBetween } from "./loss-between.ts";
+import { type LaterStream, lossBetween, showsPurge } from "./loss-between.ts";
 import type { LossesInLog, Span } from "./losses-in-log.ts";
 
 /** What the search for the accidents of one account knows. Its functions throw the errors of repository and API. */
@@ -159,7 +159,7 @@ export async function accidentWithin(search: Search, span: Span, isLast = false)
 
 /** Marks the loss of a queue's messages that its workers may explain. */
 function withDoubt({ restores }: Search, found: FoundAccident, known: StreamRecord, later: LaterStream): FoundAccident {
-  if (found.kind !== "purged" || !removesAcknowledged(later.info.config)) return found;
+  if (found.kind !== "purged" || !removesAcknowledged(later.info.config) || showsPurge(known, later)) return found;
   // A consumer that an undo has put back may count from 0.
   const restored = restores.findLast((one) => keyOf(one) === keyOf(found) && !one.movedConsumers);
   return lostCountOfDeliveries(known.consumers, later.consumers, restored?.at) ? { ...found, isUnclear: true } : found;

@@ -1,10 +1,10 @@
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
 import { deletionsAfter, type Markers, markersOf } from "../../backup/loss/stream-change.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
+import { hasPassedItsBacklog, unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
 
 /** A stream at a later moment: live, or in a later backup. */
 export interface LaterStream {
@@ -59,12 +59,26 @@ export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall =
   );
 }
 
+/** Limits remove pending messages too, and only the messages would tell whose those were. */
+function isUnlimited({ max_age, max_msgs, max_bytes, max_msgs_per_subject }: StreamConfig): boolean {
+  return [max_age, max_msgs, max_bytes, max_msgs_per_subject].every((limit) => !(Number(limit) > 0));
+}
+
+/** Whether one consumer of an interest stream shows a purge. New messages and deleted consumers cannot hide that. Pure. */
+export const showsPurge = (known: StreamRecord, { info: { config }, consumers }: LaterStream): boolean =>
+  config.retention === "interest" &&
+  isUnlimited(config) &&
+  !config.allow_msg_ttl &&
+  hasPassedItsBacklog(known, consumers);
+
 function consumersExplain(
   known: StreamRecord,
-  { info, live, consumers, isEarly }: LaterStream & { readonly live: SequenceRanges },
+  later: LaterStream & { readonly live: SequenceRanges },
   gone: SequenceRanges,
   cameAndWent: number,
 ): boolean {
+  if (showsPurge(known, later)) return false;
+  const { info, live, consumers, isEarly } = later;
   const before = known.consumers.map(({ name, delivered, num_ack_pending: pending }) => ({
     name,
     state: { delivered, pending },
@@ -72,9 +86,6 @@ function consumersExplain(
   // Messages may have come and gone since the consumers were read.
   const reached = consumers.reduce((last, one) => Math.max(last, one.delivered.stream_seq), known.state.last_seq);
   const unseen = Math.max(0, cameAndWent - (isEarly ? unseenAfter(reached, live, info.state.last_seq) : 0));
-  // Limits remove pending messages too, and only the messages would tell whose those were.
-  const { max_age, max_msgs, max_bytes, max_msgs_per_subject } = info.config;
-  const isUnlimited = [max_age, max_msgs, max_bytes, max_msgs_per_subject].every((limit) => !(Number(limit) > 0));
   const pendingNow = new Map(consumers.map(({ name, num_pending }) => [name, num_pending]));
   const owed = new Map(
     known.consumers.map(({ name, num_pending }) => [
@@ -88,7 +99,7 @@ function consumersExplain(
     unseen,
     before,
     after: consumers,
-    owed: isUnlimited ? owed : undefined,
+    owed: isUnlimited(info.config) ? owed : undefined,
     isEarly,
   });
 }

@@ -62,6 +62,27 @@ export function wereConsumed({
   return gone.count <= acknowledged && after.every(hasHadAll);
 }
 
+/** Fewer may have come between the readings of a backup. */
+const fewMessages = 10;
+
+/**
+ * Whether a consumer has passed the end of a backup without getting most of the messages that were waiting for it then.
+ * Only a purge or a limit does that, whatever has become of other consumers. Pure.
+ */
+export function hasPassedItsBacklog(
+  before: { readonly consumers: readonly ConsumerInfo[]; readonly through: number },
+  after: readonly ConsumerInfo[],
+): boolean {
+  const earlier = new Map(before.consumers.map((one) => [one.name, one]));
+  return after.some((now) => {
+    const old = earlier.get(now.name);
+    if (old?.created !== now.created || String(subjectsOf(old.config)) !== String(subjectsOf(now.config))) return false;
+    const deliveries = now.delivered.consumer_seq - old.delivered.consumer_seq;
+    const hasMissed = deliveries >= 0 && old.num_pending - deliveries >= Math.max(fewMessages, deliveries);
+    return hasMissed && now.delivered.stream_seq >= before.through;
+  });
+}
+
 /** How many messages came after a sequence, and are gone. Pure. */
 export const unseenAfter = (sequence: number, live: SequenceRanges, lastSequence: number): number =>
   Math.max(0, lastSequence - sequence - live.above(sequence).count);
