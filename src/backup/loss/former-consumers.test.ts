@@ -111,7 +111,7 @@ describe("the positions that consumers have lost", () => {
     assert.deepEqual([one?.position, one?.next?.start, one?.deliveries, more], [150, { sequence: 261 }, 110, []]);
     assert.deepEqual(told([old], { ...ahead, isContinued: false }), ["ahead 150"]);
     assert.deepEqual(told(ahead.consumers, ahead), ["ahead 0"], "a backup in which it is ahead has no position");
-    assert.deepEqual(told([old], ahead, { consumers: [consumer({ created: 25, position: 3 })] }), ["created-anew 260"]);
+    assert.deepEqual(told([old], ahead, { consumers: [consumer({ created: 25, position: 3 })] }), ["created-anew 150"]);
   });
 
   it("CU-05: does not call a consumer ahead that waits for its start", () => {

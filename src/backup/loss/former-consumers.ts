@@ -90,18 +90,17 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
 export const hasExpired = ({ cause, config }: FormerConsumer): boolean =>
   cause === "deleted" && Number(config.inactive_threshold ?? 0) > 0;
 
-/** A consumer in a backup, as far as an undo needs it. Pure. */
-export const sighting = (
+/** A consumer in a backup, as far as an undo needs it. One that has skipped messages has its position from before. Pure. */
+export function sighting(
   consumer: ConsumerInfo,
   { record, takenAt }: Pick<ConsumersBefore, "record" | "takenAt">,
-): Omit<FormerConsumer, "cause" | "foundAt"> => ({
-  name: consumer.name,
-  config: withoutHold(consumer.config),
-  created: consumer.created,
-  position: positionOf(consumer),
-  backup: takenAt,
-  lastTime: record.state.last_ts,
-});
+): Omit<FormerConsumer, "cause" | "foundAt"> {
+  const { name, config, created } = consumer;
+  const own = { position: positionOf(consumer), backup: takenAt, lastTime: record.state.last_ts };
+  const { position, backup, lastTime } =
+    record.former?.find((one) => one.name === name && one.cause === "ahead") ?? own;
+  return { name, config: withoutHold(config), created, position, backup, lastTime };
+}
 
 /** A consumer that is or was ahead, with the position that it had in the last backup, or else the stream's start. Pure. */
 export function beforeSkipping(
