@@ -44,7 +44,7 @@ describe("the positions that consumers have lost", () => {
       consumers: [consumer({ ...fromNew, position, deliveries: position - 200 })],
     });
     assert.deepEqual(remembered([old], at(200), at(290))[0]?.next?.start, { sequence: 201 });
-    assert.deepEqual(remembered([old], at(210), at(290))[0]?.next?.start, { time: time(15) });
+    assert.deepEqual(remembered([old], at(210), at(290))[0]?.next?.start, { time: time(15), isEarly: true });
   });
 
   it("CU-01: sees a successor with the same settings that has had more deliveries than the old consumer", () => {

@@ -189,9 +189,9 @@ function startOf({ config, created, delivered }: ConsumerInfo): ConsumerStart {
     case "by_start_time":
       return { time: String(config.opt_start_time) };
     case "last_per_subject":
-      return { time: created };
+      return { time: created, isEarly: true };
     default:
-      return delivered.consumer_seq === 0 ? { sequence: delivered.stream_seq + 1 } : { time: created };
+      return delivered.consumer_seq === 0 ? { sequence: delivered.stream_seq + 1 } : { time: created, isEarly: true };
   }
 }
 

@@ -110,6 +110,8 @@ export interface FormerConsumer {
 export interface ConsumerStart {
   readonly sequence?: number | undefined;
   readonly time?: string | undefined;
+  /** `time` is that of its creation. It has chosen its first message a moment later, in a cluster after an election. */
+  readonly isEarly?: true | undefined;
 }
 
 /** What a follower has added to a backup. */

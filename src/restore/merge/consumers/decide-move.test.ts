@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
-import { decideMove, gapsOf, type MoveDecision, type MoveSituation } from "./decide-move.ts";
+import { decideMove, gapsOf, lastUndelivered, type MoveDecision, type MoveSituation } from "./decide-move.ts";
 
 const upTo = (last: number, first = 1): SequenceRanges => SequenceRanges.from([[first, last]]);
 const listOf = (set: SequenceRanges): number[] =>
@@ -55,6 +55,16 @@ describe("where an undo puts a consumer", () => {
       again: 35,
       gone: 20,
     });
+  });
+
+  it("CU-03: finds the messages between the creation of a successor and its first delivery, by its count", () => {
+    const passed = SequenceRanges.from([
+      [316, 316],
+      [320, 329],
+    ]);
+    const last = (deliveries: number, num_redelivered = 0): number | undefined =>
+      lastUndelivered(passed, { delivered: { consumer_seq: deliveries, stream_seq: 329 }, num_redelivered });
+    assert.deepEqual([last(11), last(10), last(8), last(12), last(10, 1)], [0, 316, 321, undefined, undefined]);
   });
 
   it("gives a consumer of a work queue every job that the queue has", () => {

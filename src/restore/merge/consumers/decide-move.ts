@@ -1,5 +1,5 @@
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
-import type { ConsumerConfig } from "../../../jetstream/api-types.ts";
+import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { type GoBackReason, whyGoBack } from "../../../source/merge/why-go-back.ts";
 
@@ -97,6 +97,23 @@ export function decideMove(situation: MoveSituation, gaps: SequenceRanges): Move
         ? new SequenceRanges()
         : between(0, lastSequence).difference(done).difference(sequences),
   };
+}
+
+/**
+ * The last of the messages that a new consumer has passed before its first delivery; 0 if there is none. `passed`: its
+ * messages from its creation to its last delivery. Undefined if redeliveries spoil the count. Pure.
+ */
+export function lastUndelivered(
+  passed: SequenceRanges,
+  { delivered, num_redelivered }: Pick<ConsumerInfo, "delivered" | "num_redelivered">,
+): number | undefined {
+  let undelivered = passed.count - delivered.consumer_seq;
+  if (undelivered < 0 || num_redelivered > 0) return undefined;
+  for (const [first, last] of undelivered > 0 ? passed : []) {
+    if (undelivered <= last - first + 1) return first + undelivered - 1;
+    undelivered -= last - first + 1;
+  }
+  return 0;
 }
 
 function whyNoRedeliveries(situation: MoveSituation, gaps: SequenceRanges): GoBackReason | undefined {

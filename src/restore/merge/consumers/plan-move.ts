@@ -15,6 +15,7 @@ import { canBeReset } from "../../send/publish/recreate-consumers.ts";
 import {
   decideMove,
   gapsOf,
+  lastUndelivered,
   type MoveDecision,
   type MoveSets,
   type MoveSituation,
@@ -50,7 +51,15 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
   const info = ground.consumers.find((one) => one.name === name);
   const [first, last] = [former[0], former.at(-1)] as [FormerConsumer, FormerConsumer];
   const config = info?.config ?? last.config;
-  const tenures = await Array.fromAsync(former, (one, at) => tenureOf(one, former[at - 1], ground));
+  const subjects = filtersOf(config).filter((subject) => subject !== ">");
+  const matching = async (among: SequenceRanges): Promise<SequenceRanges> =>
+    subjects.length > 0 ? await selected(stream, among, { subjects }, signal) : among;
+  const starts = await Array.fromAsync(former, (one) =>
+    startOf(one.next?.start, ground, one === last && info ? { info, matching } : undefined),
+  );
+  const tenures = await Array.fromAsync(former, (one, at) =>
+    tenureOf(one, starts[at - 1]?.after ?? 0, starts[at] as Start, ground),
+  );
   const situation: MoveSituation = {
     ...ground,
     cause: isToTime ? "time" : last.cause,
@@ -59,16 +68,13 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
     isWorkQueue: stream.description.config.retention === "workqueue",
     former: tenures,
     live: info && {
-      after: await before(last.next?.start, ground),
+      after: starts.at(-1)?.after ?? 0,
       position: shifts.place(positionOf(info)),
       delivered: shifts.place(info.delivered.stream_seq),
     },
     config,
     resetsFrom: await resetsFrom(config, ground),
   };
-  const subjects = filtersOf(config).filter((subject) => subject !== ">");
-  const matching = async (among: SequenceRanges): Promise<SequenceRanges> =>
-    subjects.length > 0 ? await selected(stream, among, { subjects }, signal) : among;
   const decision = decideMove(situation, await matching(gapsOf(situation)));
   const all = decision.missed.union(decision.again).union(decision.unsure).union(decision.skipped);
   const isEstimate = subjects.length > 0 && isTooMuch(all, stream);
@@ -115,20 +121,44 @@ function isTooMuch({ count }: SequenceRanges, { description, sequences }: Histor
   return count > mostCounted.messages || count * bytesEach > mostCounted.bytes;
 }
 
-async function tenureOf(
-  one: FormerConsumer,
-  previous: FormerConsumer | undefined,
-  ground: MoveGround,
-): Promise<Tenure> {
-  const { stream } = ground;
+/** `after`: where it began. `next`: where its successor did. */
+async function tenureOf(one: FormerConsumer, after: number, next: Start, { stream }: MoveGround): Promise<Tenure> {
   // The stream may have gone back since that backup, and have given the same sequences to other messages.
   const known = await lastBefore(stream, (parseRfc3339(one.lastTime ?? "") ?? 0n) + 1n);
   const end = one.cause === "ahead" ? undefined : parseRfc3339(one.next?.created ?? one.foundAt);
+  const reached = end === undefined ? stream.lastSequence : await lastBefore(stream, end);
   return {
-    after: await before(previous?.next?.start, ground),
+    after,
     position: Math.min(one.position, known),
-    mayHaveReached: end === undefined ? stream.lastSequence : await lastBefore(stream, end),
+    mayHaveReached: Math.max(reached, next.isSure ? 0 : next.after),
   };
+}
+
+/** A consumer has had no message up to `after`. Unless that is sure, it may have had the last of them. */
+interface Start {
+  readonly after: number;
+  readonly isSure: boolean;
+}
+
+/** How long a new consumer can take to choose its first message. */
+const startingMs = { single: 1_000, replicated: 10_000 };
+
+/** `counted`: the consumer if it is still live, with the way to find its messages. */
+async function startOf(
+  start: ConsumerStart | undefined,
+  ground: MoveGround,
+  counted?: { readonly info: ConsumerInfo; readonly matching: (among: SequenceRanges) => Promise<SequenceRanges> },
+): Promise<Start> {
+  const { stream } = ground;
+  const after = await before(start, ground);
+  if (!start?.isEarly) return { after, isSure: true };
+  const passed = stream.sequences.above(after).upTo(counted?.info.delivered.stream_seq ?? 0);
+  const canCount = counted && (filtersOf(counted.info.config).length === 0 || !isTooMuch(passed, stream));
+  const skipped = canCount ? lastUndelivered(await counted.matching(passed), counted.info) : undefined;
+  if (skipped !== undefined) return { after: Math.max(after, skipped), isSure: true };
+  const waitMs = startingMs[(stream.description.config.num_replicas ?? 1) > 1 ? "replicated" : "single"];
+  const latest = (parseRfc3339(start.time ?? "") ?? 0n) + BigInt(waitMs) * 1_000_000n;
+  return { after: await lastBefore(stream, latest), isSure: false };
 }
 
 /** The sequence before the first message since a time. */

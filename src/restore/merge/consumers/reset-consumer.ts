@@ -45,7 +45,9 @@ export async function resetConsumer(
     if (!live) await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(ignoring());
     throw error;
   }
-  if (!live) return await resume(api, stream, move);
+  // A client that has lost its consumer may wait for a missed heartbeat, or have ended.
+  if (!live)
+    return [...(await resume(api, stream, move)), "restart its workers if they take no messages within a minute"];
   return goneOnNotes(move, live);
 }
 
