@@ -2,6 +2,7 @@ import { compareStates, type LossKind } from "../../backup/loss/compare-states.t
 import { deletionsAfter, type Markers, markersOf } from "../../backup/loss/stream-change.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { hasPassedItsBacklog, unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
@@ -34,8 +35,19 @@ export function laterIn(record: StreamRecord): LaterStream {
  * Whether messages left a queue after a backup had read its consumers. Only a later look shows whether those got them.
  * Pure.
  */
-export const isOvertaken = ({ config, consumers, live }: StreamRecord): boolean =>
-  removesAcknowledged(config) && consumers.some((one) => one.num_pending > live.above(one.delivered.stream_seq).count);
+export function isOvertaken({
+  config,
+  consumers,
+  live,
+  through,
+}: Pick<StreamRecord, "config" | "consumers" | "live" | "through">): boolean {
+  const hasLeft = ({ config: own, delivered: { stream_seq: position }, num_pending }: ConsumerInfo): boolean => {
+    // New messages can make up for those that left. Without a filter, the sequences still show them.
+    const expected = filtersOf(own).length === 0 ? Math.max(num_pending, through - position) : num_pending;
+    return expected > live.above(position).count;
+  };
+  return removesAcknowledged(config) && consumers.some(hasLeft);
+}
 
 /**
  * What a stream has lost since a backup, as far as states show it. `evenSmall`: also a few messages, which a backup
