@@ -34,4 +34,15 @@ describe("the server's MQTT", () => {
     await site.relight(0, "backup");
     await site.relight(0, "status");
   });
+
+  it("MQ-10: drops no new message if the backup of $MQTT_qos2in is the earlier one", async () => {
+    await using site = await MqttSite.start("2.15");
+    await site.subscribeDevices();
+    await site.relight(0, "backup");
+    await site.fill();
+    await site.relight(0, "backup", "$MQTT_msgs", "$MQTT_rmsgs", "$MQTT_sess");
+    await site.restart({ loseDisks: true });
+    await site.relight(0, "restore", "latest");
+    await site.assertWorks();
+  });
 });
