@@ -15,6 +15,7 @@ import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/c
 import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";
+import type { StreamRestoreResult } from "../restore/job/restore-result.ts";
 import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
 import { cancelUndo } from "../restore/merge/cancel-undo.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
@@ -108,7 +109,7 @@ export async function undoStream(
     otherConsumers: consumerAccidents(entry, former),
     results,
     refusal,
-    replay: isIdle && to && !skipped.keys ? replayHint(name, skipped, to) : undefined,
+    replay: to && consumer === undefined ? replayHint(name, results[0], to) : undefined,
     nextTry: wholeBucket
       ? askForTime(wholeBucket)
       : isIdle
@@ -168,9 +169,16 @@ function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePl
 }
 
 /** Whoever names a time may be after messages that a consumer has skipped, or acknowledged without the work. */
-function replayHint(stream: string, { config, expected }: RestorePlan, to: Date): Hint | undefined {
+function replayHint(stream: string, result: StreamRestoreResult | undefined, to: Date): Hint | undefined {
+  if (!result || "error" in result || result.plan.keys) return undefined;
+  const { config, expected } = result.plan;
+  if (removesAcknowledged(config)) {
+    const scope = "This covers only the messages that the stream had at that time, and so does the summary.";
+    const later = `For later ones that were acknowledged without the work, repeat it with the time of each later backup:`;
+    return hintWith`${scope} ${later}\n  ${suggested`relight snapshots ${stream}`}\n`;
+  }
   const [consumer] = expected.consumers;
-  if (consumer === undefined || removesAcknowledged(config)) return undefined;
+  if (consumer === undefined || result.status !== "skipped") return undefined;
   const command = suggested`relight undo ${stream} --consumer ${consumer} --at ${to.toISOString()}`;
   return hintWith`To have a consumer get the messages since that time again, name it:\n  ${command}\n`;
 }

@@ -55,7 +55,7 @@ export interface UndoneStream extends StreamAccidents {
   readonly results: readonly StreamRestoreResult[];
   readonly refusal: RelightError | undefined;
   readonly nextTry: NextTry | undefined;
-  /** If a time brought no message back: the command that takes a consumer to that time. */
+  /** After an undo to a time: how consumers get the messages since then again. */
   readonly replay: Hint | undefined;
   readonly exitCode: ExitCode;
 }
@@ -120,8 +120,8 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
     printText(`  ${line}\n`);
 }
 
-function printListed({ streams }: ListedAccidents): void {
-  if (streams.length === 0) printText("No stream has lost anything that a backup has.\n");
+function printListed({ streams, consumers }: ListedAccidents): void {
+  if (streams.length + consumers.length === 0) printText("No stream has lost anything that a backup has.\n");
   const shown = streams.length > fewMerges ? streams.slice(0, 3) : streams;
   for (const one of shown) {
     const { name, accidents } = one;

@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
@@ -22,10 +23,14 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   const losses = foundLosses(facts, coveredLosses(facts, overview));
   const isWholeSite = facts.newest.targets?.content.allAccounts === true;
   const incidents = incidentsOf(losses, isWholeSite);
+  const withMqtt = new Set(
+    losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
+  );
   return losses.map((loss) => {
     const [{ incident: _earlier, ...alarm }, incident] = [loss.alarm, incidents.get(loss)];
-    if (!incident) return { ...alarm, hint: hintOf(keyOf(loss)) };
-    return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) };
+    const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
+    if (!incident) return { ...alarm, hint: hintOf(keyOf(loss)) + remark };
+    return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };
   });
 }
 
@@ -61,6 +66,9 @@ export function foundLosses(
     at: foundAt(alarm),
   }));
 }
+
+const mqttRemark =
+  "The streams of MQTT cannot keep their newer messages: for those, the first command only prints the steps.";
 
 const orRelease = (command: string): string => `If the change was intended, end this alarm with \`${command}\`.`;
 

@@ -60,10 +60,9 @@ const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
 function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | undefined): string {
   const { stream, action, changes, warnings } = plan;
   if (action === "skip" || !move) {
-    return block(
-      `The consumer is left as it is. Of the messages that "${stream}" has now, it has missed none and repeats none.`,
-      move?.gone ? [goneLine(move)] : [],
-    );
+    if (move?.gone)
+      return block(goneLine(move), ["Moving the consumer cannot bring those back, so it is left as it is."]);
+    return block(`The consumer is left as it is: it has missed no message of "${stream}", and repeats none.`, []);
   }
   const others = unmoved(merge).filter(({ twice }) => twice > 0);
   const swap = [
