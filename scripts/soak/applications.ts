@@ -1,4 +1,5 @@
-// npm run soak -- applications: plays stories, and then a table of real programs. Choosing from one leaves out the other.
+// npm run soak -- applications: plays the stories, and then the table of real programs.
+// A flag that selects from one of the two parts skips the other part.
 // The stories undo accidents beside programs that use nats.go, nats.js and nats.py, on full servers and disks, beside
 // origins that drop messages, and with a schedule. They end with "N of N stories ended well".
 //   --story workers,watcher     --way swap|append     --server-version 2.10,2.14,2.15     --servers 1|3     --parallel 4

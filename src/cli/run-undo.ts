@@ -101,22 +101,22 @@ export async function undoStream(
   const wholeBucket = !to && accidents.length === 0 && !skipped?.config.mirror ? skipped?.keys : undefined;
   const isIdle = skipped !== undefined && consumer === undefined;
   const { former = [] } = isIdle && !to ? await (await Accidents.open(repository, session)).ofConsumers(entry) : {};
+  const otherConsumers = consumerAccidents(entry, former);
+  const nextTry = async (): Promise<NextTry | undefined> => {
+    if (wholeBucket) return askForTime(wholeBucket);
+    if (!isIdle) return afterMove(results[0]?.plan, to);
+    return to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped);
+  };
   return {
     kind: "undone",
     name,
     accidents,
-    consumers: consumerAccident ? [consumerAccident] : consumerAccidents(entry, former),
-    otherConsumers: consumerAccidents(entry, former),
+    consumers: consumerAccident ? [consumerAccident] : otherConsumers,
+    otherConsumers,
     results,
     refusal,
     replay: to && consumer === undefined ? replayHint(name, results[0], to) : undefined,
-    nextTry: wholeBucket
-      ? askForTime(wholeBucket)
-      : isIdle
-        ? to
-          ? await beforeAccident(session, repository, entry, to)
-          : beforeQueuePurge(entry, skipped)
-        : afterMove(results[0]?.plan, to),
+    nextTry: await nextTry(),
     exitCode: refusal?.exitCode ?? exitCodeOfRestore(results),
   };
 }
@@ -168,7 +168,7 @@ function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePl
   return { why: "If it was purged all the same, name a time before that, such as that of a backup", to: takenAt };
 }
 
-/** Whoever names a time may be after messages that a consumer has skipped, or acknowledged without the work. */
+/** After an undo to a time: how to deliver again what a consumer has skipped or wrongly acknowledged since then. */
 function replayHint(stream: string, result: StreamRestoreResult | undefined, to: Date): Hint | undefined {
   if (!result || "error" in result || result.plan.keys) return undefined;
   const { config, expected } = result.plan;

@@ -90,7 +90,7 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
 export const hasExpired = ({ cause, config }: FormerConsumer): boolean =>
   cause === "deleted" && Number(config.inactive_threshold ?? 0) > 0;
 
-/** A consumer in a backup, as far as an undo needs it. One that has skipped messages has its position from before. Pure. */
+/** The position of a consumer in a backup, or its earlier position if the consumer was ahead of the stream. Pure. */
 export function sighting(
   consumer: ConsumerInfo,
   { record, takenAt }: Pick<ConsumersBefore, "record" | "takenAt">,

@@ -22,7 +22,7 @@ export async function findConsumersAhead(
     consumers.filter((one) => created === seen.created && isAhead(one, state.last_seq)).map(({ name }) => name);
   if (aheadOf(seen).length === 0) return [];
   const ask = async (): Promise<string[]> => aheadOf(await api.streamInfo(seen.config.name));
-  // Publishers soon pass a consumer that is ahead, so a single server is asked only once.
+  // Publishers soon pass a consumer that is ahead, so a stream with one replica is asked only once.
   if ((seen.config.num_replicas ?? 1) === 1) return await ask();
   return await until(context, timings.leaderCatchesUp, ask, (names) => names.length === 0);
 }

@@ -1,6 +1,6 @@
 import stringWidth from "fast-string-width";
 import type { StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { formatBytes, groupDigits } from "../../text/text.ts";
+import { capitalized, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatDuration } from "../../time/duration.ts";
 import { cellText, terminalWidth } from "./print-text.ts";
 import { wrapWords } from "./wrap-text.ts";
@@ -65,9 +65,9 @@ export function configRows(config: StreamConfig): Row[] {
     config.description ? ["Description", config.description] : undefined,
     ["Subjects", config.subjects?.join(", ") || "none"],
     ["Replicas", String(config.num_replicas ?? 1)],
-    ["Storage", capital(config.storage ?? "file")],
-    ["Retention", capital(config.retention ?? "limits")],
-    ["Discard Policy", capital(String(config.discard ?? "old"))],
+    ["Storage", capitalized(config.storage ?? "file")],
+    ["Retention", capitalized(config.retention ?? "limits")],
+    ["Discard Policy", capitalized(String(config.discard ?? "old"))],
     ["Maximum Messages", limit(config.max_msgs, groupDigits)],
     ["Maximum Per Subject", limit(config.max_msgs_per_subject, groupDigits)],
     ["Maximum Bytes", limit(config.max_bytes, formatBytes)],
@@ -118,5 +118,3 @@ function stateRows(state: StreamState): Row[] {
     ...(state.num_subjects ? [["Number of Subjects", groupDigits(state.num_subjects)] as const] : []),
   ];
 }
-
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

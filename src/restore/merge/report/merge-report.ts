@@ -1,7 +1,7 @@
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
 import { Flag } from "../../../hints/flag.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
-import { countText, groupDigits } from "../../../text/text.ts";
+import { capitalized, countText, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import { faultLines } from "../../plan/fault.ts";
@@ -114,7 +114,7 @@ const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
 
 function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): string[] {
   const text = roomText(roomBytes, config, isClustered);
-  return text ? [`${text.charAt(0).toUpperCase()}${text.slice(1)}.`] : [];
+  return text ? [`${capitalized(text)}.`] : [];
 }
 
 /** What the plan's fields say, and people have to be told. */

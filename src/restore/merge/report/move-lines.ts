@@ -1,6 +1,6 @@
 import { Flag } from "../../../hints/flag.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
-import { countText, groupDigits, timeText } from "../../../text/text.ts";
+import { capitalized, countText, groupDigits, timeText } from "../../../text/text.ts";
 import { reasonLines } from "./consumer-lines.ts";
 
 /** Where a consumer goes, without a full stop. `isDone`: it has gone there. Pure. */
@@ -20,7 +20,7 @@ const amount = (count: number, isBound: boolean): string => `${isBound ? "up to 
 /** What the consumer gets because of its move. Pure. */
 export function deliveryLines(move: ConsumerMove): string[] {
   const { missed, again, unsure, isEstimate, kept, because } = move;
-  const repeats = `${capital(amount(again, isEstimate))} that it has had will be delivered again.`;
+  const repeats = `${capitalized(amount(again, isEstimate))} that it has had will be delivered again.`;
   return [
     ...(missed > 0 ? [`It gets ${amount(missed, isEstimate)} that it has missed${sequencesText(move)}.`] : []),
     ...(kept?.pending.length ? [`They come after newer ones. To keep the order, add ${Flag.keepOrder}.`] : []),
@@ -47,5 +47,3 @@ function sequencesText({ kept }: ConsumerMove): string {
     ? ` (sequence ${groupDigits(first)})`
     : ` (sequences ${groupDigits(first)} to ${groupDigits(last)})`;
 }
-
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
