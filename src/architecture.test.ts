@@ -31,7 +31,7 @@ const order: Readonly<Record<string, string>> = {
   "restore/send": "copies publish compare",
   "restore/merge": "report consumers append keys",
   "restore/site": "shards",
-  source: "merge",
+  source: "merge tail",
   system: "workers files",
   web: "ui server",
   "web/server": "changes documents access http",

@@ -127,8 +127,11 @@ export async function openRecord(
   return { record, journal };
 }
 
-/** The choices, with the end that a relative time had in an earlier run or for another shard. Pure. */
-export function withTimes(choices: Choices, { before, untilTime }: Times): Choices {
+/** The choices, with the start and the end that relative times had in an earlier run or for another shard. Pure. */
+export function withTimes<Chosen extends Pick<Choices, "cut" | "start">>(given: Chosen, times: Times): Chosen {
+  const { after, before, untilTime } = times;
+  const since = parseRfc3339(after ?? "");
+  const choices = since === undefined ? given : { ...given, start: { ...given.start, time: since } };
   const { cut } = choices;
   const last = parseRfc3339(untilTime ?? "");
   // `--until-time` is inclusive, and `before` is not.

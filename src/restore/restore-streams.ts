@@ -2,6 +2,7 @@ import { RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
+import { withStarts } from "./choose/choose-starts.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
 import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
@@ -59,7 +60,9 @@ export async function restoreWithoutWaiting(
   const seen = shared.target ?? (await observeTarget(session));
   const target = choices.dryRun ? seen : await attachLeftSources(session.api, seen);
   job.review = backups && new LossCheck(job, backups, target);
-  const ground = { sources: await settleMqtt(job, { sources, pending, target }), pending, target };
+  const started = await withStarts(sources, target, { ...choices, signal: options.signal });
+  opened.defer(async () => void (await Promise.all(started.map((source) => source.close()))));
+  const ground = { sources: await settleMqtt(job, { sources: started, pending, target }), pending, target };
 
   const works =
     choices.ifExists === "merge"

@@ -7,6 +7,7 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { Tail } from "./tail/stream-start.ts";
 
 /**
  * The backup of one stream, wherever it is kept. Every method may be called again, and gives the same stream. No
@@ -58,6 +59,8 @@ export interface BackupDescription {
   readonly warnings: readonly string[];
   /** Consumers that the backup does not have exactly where they were. */
   readonly inexact: readonly ConsumerOutcome[];
+  /** Set if a start was chosen. The other fields then describe only the messages from there on. */
+  readonly tail?: Tail | undefined;
   /** Set if the backup is an archive that a server may get unchanged. */
   readonly archive?: WholeArchive | undefined;
 }

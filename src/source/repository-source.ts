@@ -21,6 +21,7 @@ import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
+import { measureTail } from "./tail/measure-tail.ts";
 
 /** If set, damaged messages are left out, and reported here once. */
 type OnLost = ((lost: LostMessages) => void) | undefined;
@@ -73,7 +74,18 @@ export class RepositorySource implements BackupSource {
   }
 
   get whole(): BackupSource["whole"] {
-    return !this.hasLostMessages && this.state.seenUntil === undefined ? this.state.entry : undefined;
+    const isPart = this.hasLostMessages || this.state.seenUntil !== undefined || this.firstSequence > 0;
+    return isPart ? undefined : this.state.entry;
+  }
+
+  /** The start that leaves older messages out, or 0. */
+  get firstSequence(): number {
+    return this.state.start?.firstSequence ?? 0;
+  }
+
+  /** A source of another state, which treats damage as this one does. */
+  ofState(state: StreamState): RepositorySource {
+    return new RepositorySource(this.repository, state, this.#onLost, this.#latest);
   }
 
   /** Whether a reading has left out damaged messages. */
@@ -90,14 +102,18 @@ export class RepositorySource implements BackupSource {
     const reader = await this.#open();
     const { record } = reader;
     const { state } = record;
-    const live = await reader.sequences().catch((error: unknown) => {
+    const all = await reader.sequences().catch((error: unknown) => {
       // Reading the messages reports the damage, and can go on after it.
       if (isDamage(error)) return record.live;
       throw error;
     });
+    const { start } = this.state;
+    const bytes = Math.round(state.bytes * (state.messages > 0 ? all.count / state.messages : 1));
+    const tail = start && measureTail(start, { live: all, bytes, segments: reader.segments });
+    const live = this.firstSequence > 0 ? all.above(this.firstSequence - 1) : all;
     const said = {
-      last_seq: Math.max(live.last, this.#end(reader).lastSequence),
-      bytes: Math.round(state.bytes * (state.messages > 0 ? live.count / state.messages : 1)),
+      last_seq: Math.max(all.last, this.#end(reader).lastSequence),
+      bytes: tail?.restored.bytes ?? bytes,
       first_ts: live.count > 0 ? state.first_ts : null,
       last_ts: live.count > 0 ? (this.state.until?.toISOString() ?? state.last_ts) : null,
     };
@@ -109,8 +125,9 @@ export class RepositorySource implements BackupSource {
       created: record.created || undefined,
       facts: factsOfSequences(live, said, consumers),
       live,
-      storedBytes: reader.storedBytes,
-      lastBefore: lastBeforeIn(reader, live),
+      storedBytes: reader.storedBytesFrom(this.firstSequence),
+      lastBefore: lastBeforeIn(reader, all),
+      tail,
       warnings: restoreWarnings(this.state, reader),
       inexact: [...consumersOfMoment(this.state, reader), ...rolledBack(reader), ...skipping(reader)],
     };
@@ -126,8 +143,14 @@ export class RepositorySource implements BackupSource {
 
   async *read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd> {
     const reader = await this.#open();
-    yield* reader.read(take, { ...options, onLost: (lost) => this.#lose(lost) });
-    return this.#end(reader);
+    const firstSequence = Math.max(this.firstSequence, options.select?.firstSequence ?? 0);
+    const select = firstSequence > 0 ? { ...options.select, firstSequence } : options.select;
+    yield* reader.read(take, { ...options, select, onLost: (lost) => this.#lose(lost) });
+    const end = this.#end(reader);
+    // The stream goes on after its last message, also if the start leaves that out.
+    return this.firstSequence > 0
+      ? { ...end, lastSequence: Math.max(end.lastSequence, (await reader.sequences()).last) }
+      : end;
   }
 
   async newest(): Promise<BackupDescription | undefined> {

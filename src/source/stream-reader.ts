@@ -16,6 +16,7 @@ import { freeMemory } from "../system/free-memory.ts";
 import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
 import type { StreamState } from "./choose-state.ts";
+import { probeSegments } from "./probed-segments.ts";
 
 export interface ReadStreamOptions extends ReadOptions {
   /** Only these sequences. Segments without them are not read. */
@@ -149,7 +150,12 @@ export class StreamReader {
 
   /** The size of all messages in the repository. */
   get storedBytes(): number {
-    return this.segments.reduce((sum, { length }) => sum + length, 0);
+    return this.storedBytesFrom(0);
+  }
+
+  /** The size of the segments that have the messages from a sequence on. */
+  storedBytesFrom(sequence: number): number {
+    return this.segments.reduce((sum, { last, length }) => (last >= sequence ? sum + length : sum), 0);
   }
 
   /**
@@ -165,7 +171,7 @@ export class StreamReader {
     take: (batch: EntryBatch) => void,
     options: ReadStreamOptions,
   ): AsyncGenerator<void> {
-    const { select = {}, only, signal, onRead, onLost } = options;
+    const { select = {}, only, signal, onRead, onLost, isProbe } = options;
     const { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY } = select;
     const filter = new MessageFilter(select);
     let bytes = 0;
@@ -180,11 +186,15 @@ export class StreamReader {
       let wanted = part.segments.filter(isWanted);
       for (let next = 0; next < wanted.length; ) {
         try {
-          for await (const [segment, entries] of this.#repository.readPieces(wanted.slice(next), { isShared: true })) {
+          const rest = wanted.slice(next);
+          const pieces = isProbe
+            ? probeSegments(this.#repository, rest)
+            : this.#repository.readPieces(rest, { isShared: true });
+          for await (const [segment, entries] of pieces) {
             signal?.throwIfAborted();
             const own = segment.isPart ? live.above(segment.first - 1).upTo(segment.last) : live;
             const found = reader.read(entries, (batch) => takeSelected(batch, own));
-            freeMemory(entries);
+            if (!isProbe) freeMemory(entries);
             if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
             next++;
             bytes += segment.length;

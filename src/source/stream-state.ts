@@ -2,6 +2,7 @@ import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Difference } from "../repository/reports/differences.ts";
 import type { RestoredPart, RestoredState } from "../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { StreamStart } from "./tail/stream-start.ts";
 
 /** A stream as it was at one moment. */
 export interface StreamState {
@@ -39,6 +40,8 @@ export interface StreamState {
   readonly beforeLowerLimit?: string | undefined;
   /** It was asked for as the newest one, and not as an earlier one. */
   readonly isLatest?: true | undefined;
+  /** Set if a person has asked for a tail or a start. Older messages are then left out. */
+  readonly start?: StreamStart | undefined;
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   /** What a later comparison with the server found in these backups. */

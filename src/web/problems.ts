@@ -65,6 +65,7 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   if (same.every(({ id }) => /^unfinished .* blocked$/s.test(id))) return `A restore of ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("unfinished "))) return `An undo or merge of ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("vanished "))) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
+  if (same.every(({ id }) => id.startsWith("tail "))) return `The history of ${who} is not restored yet.`;
   if (same.every(({ id }) => id.startsWith("damaged-replica "))) return `A replica of ${who} is damaged.`;
   if (worst.id.startsWith("cluster disk ")) return "The cluster has lost messages.";
   if (worst.kind === "failed-drill" && worst.stream === null) return "The site did not come back in a drill.";

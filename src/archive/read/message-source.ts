@@ -21,6 +21,8 @@ export interface ReadOptions extends Context {
   readonly select?: MessageSelection | undefined;
   /** No other sequences are needed. A source may pass them all the same. */
   readonly only?: SequenceRanges | undefined;
+  /** The reader stops after a few messages, and may come back for their neighbours. Nothing is to be fetched ahead. */
+  readonly isProbe?: boolean | undefined;
   /** The kernels whose memory is to hold the batches. Default: new ones. */
   readonly kernels?: Kernels | undefined;
   /** Called with the number of stored bytes that were read so far. */

@@ -12,6 +12,8 @@ import type { StoreContext } from "./store-context.ts";
 export interface ComparedStream {
   readonly seen: SeenStream;
   readonly consumers: readonly StoredConsumer[];
+  /** The stream before its consumers were asked. */
+  readonly beforeConsumers: StreamInfo;
   /** Consumers that do not answer. They keep their state from the last record. */
   readonly missing: readonly string[];
   readonly isUnchanged: boolean;
@@ -34,14 +36,14 @@ export async function compareWithBackup(
   const isStill = known !== undefined && isSameStream(known, listed);
   const asked = isStill ? { info: listed, takenAt: started } : await seeStream(session, listed.config.name, now);
   const { consumers, missing } = await readConsumers(session, asked.info, known);
-  if (known === undefined) return { seen: asked, consumers, missing, isUnchanged: false, disagrees: false };
+  const ofConsumers = { consumers, missing, beforeConsumers: asked.info };
+  if (known === undefined) return { seen: asked, ...ofConsumers, isUnchanged: false, disagrees: false };
   const exact = await listedState(session, asked, now);
   const seen = exact ?? asked;
   const hasSameMessages = isSameStream(known, seen.info) && known.live.count === seen.info.state.messages;
   return {
     seen,
-    consumers,
-    missing,
+    ...ofConsumers,
     isUnchanged: hasSameMessages && (exact?.live.equals(known.live) ?? true) && isSame(known.consumers, consumers),
     disagrees: stateDisagrees(known, seen.info, exact?.live) || (!exact && seen.info.state.bytes <= smallBytes),
   };

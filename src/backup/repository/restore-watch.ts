@@ -2,6 +2,7 @@ import { isOtherSite } from "../../jetstream/site-of.ts";
 import { listReports, type ReportName } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { restoredTails } from "../../repository/restores/restored-tails.ts";
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -39,6 +40,8 @@ export class RestoreWatch {
   reports: readonly ReportName[] = [];
   /** The restores of a stream between this backup of it and the first refresh, oldest first. */
   since = restoresSince([]);
+  /** The tails that restores before the first refresh have left open. */
+  tails = restoredTails([]);
   /** Streams that this run leaves as they were at their last backups. */
   readonly postponed = new Map<string, Named>();
   /** Restored copies that somebody has deleted. They are no loss, and leave the backups. */
@@ -106,10 +109,11 @@ export class RestoreWatch {
       reports = await listReports(this.#repository);
     }
     this.reports = reports;
-    this.records = await readRestores(this.#repository, { after: [...known.values()], reports });
+    this.records = await readRestores(this.#repository, { after: [...known.values()], withOpenLosses: true, reports });
     if (this.#earlier === undefined) {
       this.#earlier = new Set(this.records);
       this.since = restoresSince(this.records);
+      this.tails = restoredTails(this.records);
     }
     for (const one of isSafety ? [] : this.records) {
       if (!this.#earlier.has(one) && this.#isHere(one)) this.#busy.add(keyOf(one));

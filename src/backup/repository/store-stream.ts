@@ -12,12 +12,13 @@ import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
-import { compareWithBackup } from "./compare-with-backup.ts";
+import { type ComparedStream, compareWithBackup } from "./compare-with-backup.ts";
 import { readConsumerStates } from "./consumer-states.ts";
 import { findConsumersAhead, skippingText } from "./consumers-ahead.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
 import { comparedInFull, overdue } from "./due-slice.ts";
+import { expiredHistories, withoutExpired } from "./expired-history.ts";
 import type { JudgedBy } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
 import { judgeHistory } from "./judge-history.ts";
@@ -53,7 +54,8 @@ export async function storeStream(
   const intact = before && (await readIntact(repository, before.record, context.damaged));
   const known = intact?.record;
   const last = before && known && { entry: before, record: known };
-  const { seen, consumers, missing, isUnchanged, disagrees } = await compareWithBackup(context, listed, known);
+  const current = await compareWithBackup(context, listed, known);
+  const { seen, consumers, missing, isUnchanged, disagrees } = current;
   const isHeld = consumers.some(({ config }) => isHeldConsumer(config));
   const unexpected: Unexpected[] = [];
   const note = (code: Unexpected["code"], text: string): void =>
@@ -80,8 +82,10 @@ export async function storeStream(
   const isAheadKnown = ahead.every((one) =>
     known?.former?.some(({ name, cause }) => name === one && cause === "ahead"),
   );
+  const expired = expiredHistories(context, seen.info);
   if (
     before &&
+    !before.beforeLosses?.some((time) => expired.has(time)) &&
     intact?.isWhole &&
     isUnchanged &&
     isRight &&
@@ -106,7 +110,8 @@ export async function storeStream(
   const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: loss?.lost };
   const history = last && (await judgeHistory(context, last, judged));
   if (last && history === undefined) return undefined;
-  const { notes = [], difference, pinned, start, beforeLosses = before?.beforeLosses } = history ?? {};
+  const { notes = [], difference, pinned, start, beforeLosses: losses = before?.beforeLosses } = history ?? {};
+  const beforeLosses = losses?.filter((time) => !expired.has(time));
   if (difference) await ifWritable(markDifference(repository, difference));
   for (const { code, text } of notes) note(code, text);
   if (stored.incomplete) note("incomplete", stored.incomplete);
@@ -135,6 +140,7 @@ export async function storeStream(
     config: withoutAside(info.config),
     state: withoutDeleted(info.state),
     consumers: exactConsumers ?? consumers,
+    consumersAfter: sequenceOfConsumers(current, info),
     cluster: info.cluster?.name,
     takenAt,
     serverTime: info.ts,
@@ -144,7 +150,7 @@ export async function storeStream(
     marks,
     segments: merged.segments,
     pages: known?.pages,
-    before: earlier,
+    before: withoutExpired(earlier, losses ?? [], expired),
     keyLevel: keys.level,
     lowered: continued && limitsLowered(continued, info.config, takenAt),
     former: former.length > 0 ? former : undefined,
@@ -169,6 +175,15 @@ export async function storeStream(
   };
   context.progress.finish(entry);
   return { entry, how, unexpected, isHeld };
+}
+
+/** A consumer that did not answer has an older state, and the sequences of a stream that was created again say nothing. */
+function sequenceOfConsumers(
+  { beforeConsumers, consumers, missing }: ComparedStream,
+  info: StreamInfo,
+): number | undefined {
+  const isKnown = consumers.length > 0 && missing.length === 0 && beforeConsumers.created === info.created;
+  return isKnown ? Math.min(beforeConsumers.state.last_seq, info.state.last_seq) : undefined;
 }
 
 /** The record's `live` field holds the same information more compactly. */

@@ -71,6 +71,9 @@ export function registerRepositoryRestore(parent: Command): void {
       },
     ),
   )
+    .addOption(flagOption("tail"))
+    .addOption(flagOption("firstSeq"))
+    .addOption(flagOption("after"))
     .addOption(flagOption("safetySnapshot").conflicts("safetyDir"))
     .addOption(flagOption("lost").conflicts(["at", "shard"]))
     .addOption(toSiteOption())
@@ -81,6 +84,7 @@ export function registerRepositoryRestore(parent: Command): void {
       "\nExamples:\n" +
         "  relight restore latest -r /backups/nats\n" +
         "  relight restore latest --if-exists merge --yes\n" +
+        "  relight restore latest --tail\n" +
         "  relight restore latest --all-accounts --system-creds sys.creds \\\n    --signing-keys keys\n" +
         "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +

@@ -4,13 +4,16 @@ import { Flag, type FlagKey, flagDeclarations } from "../../hints/flag.ts";
 import { type Choices, flagsOfRestores } from "../../restore/plan/choices.ts";
 import type { IfExists } from "../../restore/plan/restore-plan.ts";
 import { addChoiceOptions, choicesIn } from "./choice-options.ts";
-import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
+import { addCutOptions, type CutFlags, cutSpec, isEmpty, refuseEmptyRange } from "./edit-options.ts";
 import { addFlags } from "./flag-option.ts";
 import { jsonLinesOption, yesOption } from "./shared-options.ts";
 
 /** The flags of the commands that restore, as far as the commands read them. `flagsOfRestores` has the others. */
 export interface RestoreFlags extends CutFlags {
   readonly ifExists: IfExists;
+  /** Only a restore from a repository has these two, and `firstSeq`. */
+  readonly tail?: boolean;
+  readonly after?: bigint;
   readonly safetyDir?: string;
   readonly yes?: boolean;
   readonly parallel?: number;
@@ -44,8 +47,10 @@ export function addRestoreOptions(
 
 /** Throws USAGE. */
 export function choicesOf(flags: RestoreFlags): Choices {
-  const { ifExists, dryRun, parallel, first } = flags;
-  const cut = cutSpec(flags);
+  const { ifExists, dryRun, parallel, first, tail, after, firstSeq, ...others } = flags;
+  const cut = cutSpec(others);
+  const start = { tail, sequence: firstSeq, time: after };
+  refuseEmptyRange({ ...cut.select, firstSequence: firstSeq, after });
   const choices = {
     ...choicesIn(flags, flagsOfRestores),
     ifExists,
@@ -53,6 +58,7 @@ export function choicesOf(flags: RestoreFlags): Choices {
     parallel,
     first,
     cut: isEmpty(cut) ? undefined : cut,
+    start: isEmpty(start) ? undefined : start,
   };
   if (choices.keepOrder && ifExists !== "merge") {
     throw new RelightError("USAGE", `${Flag.keepOrder} says how a merge swaps a stream`, {

@@ -13,7 +13,7 @@ import { type TypedOption, typedOptions } from "./typed-options.ts";
 // Records and the plans of shards are found by these words, so their form never changes.
 
 const momentOptions = (): readonly TypedOption[] =>
-  typedOptions().filter(({ option }) => [Flag.at, Flag.before, Flag.untilTime].includes(option.long ?? ""));
+  typedOptions().filter(({ option }) => [Flag.at, Flag.after, Flag.before, Flag.untilTime].includes(option.long ?? ""));
 
 /** The words of the command line that may be times, by the names of these times. `snapshot`: as it was typed. */
 const typedTimes = (snapshot?: string): Times => ({
@@ -42,6 +42,8 @@ export function routeWords(route: Route | undefined): readonly string[] {
   return site === undefined ? [] : [`to ${site}`];
 }
 
+const tailWords = ({ tail }: RestoreFlags): readonly string[] => (tail ? [Flag.tail] : []);
+
 /** A restore into one account. `what`: its source and its streams. */
 export function accountWords(
   what: readonly string[],
@@ -56,7 +58,7 @@ export function accountWords(
     const fixed = new Map(Object.keys(moving).map((name) => [typed[name], times[name]]));
     const write = (word: string): string => fixed.get(word) ?? word;
     const moments = momentOptions().flatMap(({ option, value = "" }) => [option.long, write(value)]);
-    return JSON.stringify([what.map(write), moments, restored]);
+    return JSON.stringify([what.map(write), moments, restored, ...tailWords(flags)]);
   };
   return { keyWith, times: moving };
 }
@@ -68,7 +70,8 @@ export function siteWords(
   flags: RestoreFlags & SiteRestoreFlags,
 ): RunWords {
   const at = typedOptions().find(({ option }) => option.long === Flag.at)?.value ?? "";
-  const key = JSON.stringify([[snapshot, at], streams, flags.ifExists, flags.mapAccount]);
+  const start = [...tailWords(flags), flags.firstSeq ?? [], typedTimes().after ?? []].flat();
+  const key = JSON.stringify([[snapshot, at], streams, flags.ifExists, flags.mapAccount, ...start]);
   return { keyWith: () => key, times: movingTimes(snapshot) };
 }
 
@@ -81,6 +84,6 @@ export function shardOf(
   const { shard, ifExists, subject, subjectMap, firstSeq, lastSeq, as } = flags;
   // A shard keeps its streams when it is run again with other --replicas, or to replace what was in its way.
   const cut = [ifExists === "side-by-side", subject, subjectMap, firstSeq, lastSeq, as];
-  const words = [snapshot, what, typedTimes(snapshot), ...cut];
+  const words = [snapshot, what, typedTimes(snapshot), ...cut, ...tailWords(flags)];
   return shard && { ...shard, words, id: flags.restoreId || undefined, waitMs: flags.waitForShards };
 }

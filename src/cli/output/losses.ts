@@ -2,7 +2,8 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { restoreText } from "../../repository/restores/restore-text.ts";
+import { restoreText, tailText } from "../../repository/restores/restore-text.ts";
+import { tailOf } from "../../repository/restores/restored-tails.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
@@ -65,7 +66,9 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
   for (const one of losses.slice(0, mostShown)) {
     const times = one.backups.length > 1 ? ` (${one.backups.length} losses in all)` : "";
     const what = one.isGone ? "vanished" : "lost data";
-    printText(`LOSS    ${keyOf(one)} ${what} after ${timeText(one.backups[0])}${times}\n`);
+    const tail = tailOf(one.tails, one.backups[0]);
+    const text = tail ? `: ${tailText(tail)}` : ` ${what} after ${timeText(one.backups[0])}`;
+    printText(`LOSS    ${keyOf(one)}${text}${times}\n`);
   }
   if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
   printUndoCommands(losses, connectionOf);

@@ -6,10 +6,11 @@ import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-re
 import { mergePlanText, mergeResultText } from "../../restore/merge/report/merge-report.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
+import { tailLines } from "../../restore/plan/plan-tail.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
-import { countText, groupDigits } from "../../text/text.ts";
+import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";
 import { suggest, suggestInAccount } from "./suggest.ts";
@@ -38,6 +39,7 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       printText(
         `Restored stream "${result.stream}" in ${formatSeconds(done.seconds)}: ${countText(messages, "message")}\n`,
       );
+      for (const line of tailLines(plan.tail, true)) printText(`  ${line}\n`);
       printList("Changed from the backup:", plan.changes);
       printList("Notes:", done.outcome.notes);
       printText(
@@ -83,11 +85,13 @@ export function printRestoreResult(result: StreamRestoreResult): void {
 export function printRestoreWarnings(results: readonly StreamRestoreResult[]): void {
   const warnings = results.flatMap(({ status, stream, plan }) =>
     // A merge shows its warnings before it asks.
-    status === "restored" && !plan.merge && !plan.keys
-      ? plan.warnings.map((text) => (results.length > 1 ? `${stream}: ${text}` : text))
-      : [],
+    status === "restored" && !plan.merge && !plan.keys ? plan.warnings.map((text) => ({ stream, text })) : [],
   );
-  printList("Warnings:", warnings);
+  const lines = Array.from(
+    Map.groupBy(warnings, ({ text }) => text),
+    ([text, same]) => (results.length > 1 ? `${shortCommaList(same.map(({ stream }) => stream))}: ${text}` : text),
+  );
+  printList("Warnings:", lines);
 }
 
 function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestore): void {
@@ -111,16 +115,17 @@ function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: K
   if ("error" in result) reportError(result.error);
 }
 
-function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan, isVerified: boolean): string {
+function renderPlan({ stream, action, expected, changes, warnings, tail }: RestorePlan, isVerified: boolean): string {
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
   const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} stay)` : "";
   const lines = [
     `Stream "${stream}" would ${action === "replace" ? "be replaced, after a safety backup" : "be created"}: ` +
       `${countText(messages, "message")}${fewer}${messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : ""}, ` +
       countText(consumers.length, "consumer"),
+    ...tailLines(tail).map((line) => `  ${line}`),
     ...changes.map((change) => `  change: ${change}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
-    `${isVerified ? "The archive is whole" : "No message was read"}. Nothing was changed.`,
+    `${isVerified ? "The archive is whole" : tail ? "The messages were not verified" : "No message was read"}. Nothing was changed.`,
   ];
   return `${lines.join("\n")}\n`;
 }

@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { secondsText, type TailPlan, wholeText } from "../../restore/plan/plan-tail.ts";
 import type { RestoredSite } from "../../restore/site/restored-site.ts";
 import {
   type DomainRoom,
@@ -35,6 +36,8 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
     accountTable(plan, isWhole),
+    tailTable(plan, isWhole),
+    listText("Restored whole, because:", joined(sentences(({ tail }) => (isUncut(tail) ? [wholeText(tail)] : [])))),
     listText(
       "Cannot be restored:",
       findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))]),
@@ -110,6 +113,25 @@ function accountTable({ streams }: SitePlan, isWhole: boolean): string {
       formatBytes(sum(own, "bytes")),
     ]);
   return renderTable(["Account", "Streams", "Messages", "Size"], rows);
+}
+
+const isUncut = (tail: TailPlan | undefined): tail is TailPlan =>
+  tail?.history.messages === 0 && tail.restored.messages > 0;
+
+/** The streams with the most history come first. */
+function tailTable({ streams }: SitePlan, isWhole: boolean): string {
+  const tails = streams
+    .flatMap(({ name, tail, action }) => (tail?.history.messages && action !== "refuse" ? { ...tail, name } : []))
+    .sort((a, b) => b.history.bytes - a.history.bytes);
+  if (tails.length === 0) return "";
+  const listed = isWhole ? tails : tails.slice(0, shown.findings);
+  const rows = listed.map(({ name, restored, history }) => [
+    name,
+    ...[restored, history].flatMap((one) => [formatBytes(one.bytes), secondsText(one)]),
+  ]);
+  const more = tails.length - listed.length;
+  const rest = more > 0 ? `and ${groupDigits(more)} more, which ${Flag.dryRun} lists\n` : "";
+  return renderTable(["Tail of", "Restored now", "In about", "Left in the backup", "Would take"], rows) + rest;
 }
 
 /** What was done, how the site compares with its backups, and what is left. */

@@ -62,6 +62,10 @@ export const restoreFlags = {
     type: "list",
     help: "bring these streams back before the others; may be repeated",
   },
+  tail: {
+    name: "--tail",
+    help: "only the messages that durable consumers still need; the history can follow later",
+  },
   safetySnapshot: { name: "--safety-snapshot", help: "keep a replaced stream as a held snapshot, not as a directory" },
   lost: { name: "--lost", value: "[incident]", help: "only the streams with an open loss, or those of one incident" },
   toSite: {

@@ -178,6 +178,8 @@ export interface RepositoryFacts extends FollowedFacts {
     | undefined;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
+  /** Of the streams that would miss their `back within` and have a tail: its share of their bytes. */
+  readonly tailShares?: ReadonlyMap<string, number> | undefined;
   /** Undefined if no backup and no agent has asked the system account. */
   readonly site?: SiteFacts | undefined;
   readonly standing?: SiteStanding | undefined;
@@ -305,7 +307,7 @@ export class FactReader {
         : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },
       shards: await this.#shards.read(newest, now),
       ...(await followedFacts(repository, streams, targets, now)),
-      restores: await readRestores(repository, { after: streams, reports }),
+      restores: await readRestores(repository, { after: streams, withOpenLosses: true, reports }),
       ...(await unendedRestores(repository, reports, now)),
       blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [], started }) =>
         blocked.map((one) => ({ ...one, at: started })),

@@ -1,6 +1,8 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { tailText } from "../../repository/restores/restore-text.ts";
+import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
@@ -20,16 +22,24 @@ export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOve
 
 /** An alarm for each loss, until it is undone or released. The hint depends on the other losses. Pure. */
 export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
-  const losses = foundLosses(facts, coveredLosses(facts, overview));
+  const open = coveredLosses(facts, overview);
+  const losses = foundLosses(facts, open);
   const isWholeSite = facts.newest.targets?.content.allAccounts === true;
-  const incidents = incidentsOf(losses, isWholeSite);
+  // One merge of `latest` would also bring back what a chosen point in time has given up.
+  const chosen = new Set(
+    open.flatMap(({ tails = [] }) => tails.flatMap((one) => (one.chosenAt ? tailAlarm(one).id : []))),
+  );
+  const incidents = incidentsOf(
+    losses.filter(({ alarm }) => !chosen.has(alarm.id)),
+    isWholeSite,
+  );
   const withMqtt = new Set(
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
   );
   return losses.map((loss) => {
     const [{ incident: _earlier, ...alarm }, incident] = [loss.alarm, incidents.get(loss)];
     const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
-    if (!incident) return { ...alarm, hint: hintOf(keyOf(loss)) + remark };
+    if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
     return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };
   });
 }
@@ -50,10 +60,18 @@ export function foundLosses(
   const alarms = open.flatMap((loss) => {
     const { isGone, backups } = loss;
     const known = (byStream.get(keyOf(loss)) ?? [])
-      .filter(({ id }) => isGone || !id.startsWith("vanished "))
+      .filter(({ id }) => !id.startsWith("tail ") && (isGone || !id.startsWith("vanished ")))
       .sort((a, b) => (foundAt(a) < foundAt(b) ? -1 : 1));
     // The run that found a loss is the first one after the backup before it.
-    const told = new Set(backups.toReversed().flatMap((time) => known.find((one) => foundAt(one) >= time) ?? []));
+    const alarmFor = (time: string): Alarm | [] => {
+      const later = known.filter((one) => foundAt(one) >= time);
+      const tail = tailOf(loss.tails, time);
+      if (!tail) return later[0] ?? [];
+      // A run after the restore may have found that the tail is gone too.
+      const isLostAgain = time === backups[0] && later.find((one) => foundAt(one) > tail.at);
+      return isLostAgain || tailAlarm(tail);
+    };
+    const told = new Set(backups.toReversed().flatMap(alarmFor));
     if (told.size > 0) return [...told];
     const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
     return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
@@ -75,13 +93,29 @@ const orRelease = (command: string): string => `If the change was intended, end 
 const hintOf = (key: string): string =>
   `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
 
+const orGiveUp = (command: string): string => `If nobody needs the history, end this alarm with \`${command}\`.`;
+
+function tailAlarm(tail: RestoredTail): Alarm {
+  const { at, chosenAt, expiresAt } = tail;
+  const key = keyOf(tail);
+  const merge = chosenAt
+    ? shellCommand`relight restore ${chosenAt} ${key} --if-exists merge`
+    : shellCommand`relight undo ${key}`;
+  const expiry = expiresAt ? ` It ends by itself when max_age has passed, after ${timeText(expiresAt)}.` : "";
+  const hint = `A merge pauses the stream, so bring the history back at a quiet hour, with \`${merge}\`. ${orGiveUp(shellCommand`relight release ${key}`)}${expiry}`;
+  return { ...alarmOf(tail, { code: "tail", at, text: tailText(tail) }), hint };
+}
+
 function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): string {
   // A purge is often meant, so a person has to see that plan.
   const typed = [...(kind === "gone" ? [Flag.yes] : []), ...(isWholeSite ? [Flag.allAccounts] : [])];
   const what =
     kind === "gone" ? "were lost together, as when a server returns with an empty disk" : "lost messages together";
   const command = shellCommand`relight restore latest --lost ${id} --if-exists merge ${{ typed }}`;
-  return `${countText(streams, "stream")} ${what}. Bring them back, and keep their newer messages, with \`${command}\`. ${orRelease(shellCommand`relight release --lost ${id}`)}`;
+  const release = shellCommand`relight release --lost ${id}`;
+  if (kind === "tail")
+    return `A merge pauses each stream, so bring the history back at a quiet hour, with \`${command}\`. ${orGiveUp(release)}`;
+  return `${countText(streams, "stream")} ${what}. Bring them back, and keep their newer messages, with \`${command}\`. ${orRelease(release)}`;
 }
 
 const foundAt = ({ id }: Alarm): string => id.slice(id.lastIndexOf(" ") + 1);

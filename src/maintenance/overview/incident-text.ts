@@ -8,6 +8,7 @@ export function incidentText(alarms: readonly Pick<Alarm, "id" | "account" | "ac
     `${accountName}/${stream}`.replace(/^\$G\//, ""),
   );
   const sorted = [...new Set(names)].sort();
-  const what = alarms.every(({ id }) => id.startsWith("vanished ")) ? "vanished" : "lost data";
+  const areAll = (code: string): boolean => alarms.every(({ id }) => id.startsWith(`${code} `));
+  const what = areAll("vanished") ? "vanished" : areAll("tail") ? "were restored without their history" : "lost data";
   return `${countText(sorted.length, "stream")} ${what}: ${shortNameList(sorted, 3)}`;
 }

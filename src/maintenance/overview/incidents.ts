@@ -12,16 +12,18 @@ export interface FoundLoss extends Pick<Unexpected, "account" | "stream"> {
 export interface Incident {
   /** It holds the kind, the times and the account. So it still means the rest after some of its losses have ended. */
   readonly id: string;
-  readonly kind: "gone" | "purged";
+  /** `tail`: a restore has left their history out. */
+  readonly kind: "gone" | "purged" | "tail";
   readonly streams: number;
 }
 
 /** What a lost disk does to a stream. A purge is none of these. */
 const ofWholeStreams: readonly string[] = ["vanished", "created-anew", "went-back"] satisfies Unexpected["code"][];
-const kindOf = ({ code }: FoundLoss): Incident["kind"] => (ofWholeStreams.includes(code) ? "gone" : "purged");
+const kindOf = ({ code }: FoundLoss): Incident["kind"] =>
+  code === "tail" ? code : ofWholeStreams.includes(code) ? "gone" : "purged";
 
 /** A few purges may well have nothing to do with each other. */
-const fewestStreams = { gone: 2, purged: 4 };
+const fewestStreams = { gone: 2, purged: 4, tail: 2 };
 
 /** Shards and accounts are backed up at different moments, so they find one accident at different times. */
 const togetherMs = 15 * 60_000;

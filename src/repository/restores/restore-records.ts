@@ -35,6 +35,19 @@ export interface ComparedBackup {
   readonly isPart?: true | undefined;
   /** That part, if a cut selected it. A queue no longer shows the part once its workers have finished those jobs. */
   readonly part?: RestoredPart | undefined;
+  /** Set if that part is all from a sequence on. */
+  readonly tail?: TailOfBackup | undefined;
+}
+
+/** Times are RFC 3339. */
+export interface TailOfBackup {
+  readonly firstSequence: number;
+  /** The point in time that the restore has chosen. Its history ends there too. */
+  readonly chosenAt?: string | undefined;
+  /** The time of the backup's last message. */
+  readonly lastTime: string;
+  /** When the `max_age` of the restored stream removes that message. Undefined: never. */
+  readonly expiresAt?: string | undefined;
 }
 
 /** A selection of messages. `before`: nanoseconds since 1970. */
@@ -96,7 +109,8 @@ export interface RestoreRecord extends RestoredStream {
 }
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
-type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> & Partial<Pick<StreamEntry, "record">>;
+type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> &
+  Partial<Pick<StreamEntry, "record" | "beforeLosses">>;
 
 export const restoreKind = "restore";
 const atOnce = 16;
@@ -137,6 +151,8 @@ export async function recordRestore(
 export interface RestoreSearch {
   /** Only restores that no backup of these streams has followed are needed. */
   readonly after?: readonly Looked[] | undefined;
+  /** Also those since the open losses of these streams, which may have restored a part. */
+  readonly withOpenLosses?: boolean | undefined;
   /** A listing of the reports, to save one. */
   readonly reports?: readonly ReportName[] | undefined;
 }
@@ -147,9 +163,10 @@ const alreadyRead = new WeakMap<Reports, Map<string, readonly RestoreRecord[]>>(
 /** Oldest first. A damaged report is left out: `verify` lists it. Throws the store's errors. */
 export async function readRestores(
   repository: Reports,
-  { after, reports }: RestoreSearch = {},
+  { after, withOpenLosses, reports }: RestoreSearch = {},
 ): Promise<readonly RestoreRecord[]> {
-  const oldest = after && oldestLook(after);
+  const losses = withOpenLosses ? (after ?? []).flatMap(({ beforeLosses = [] }) => beforeLosses) : [];
+  const [oldest] = after ? [oldestLook(after) ?? [], losses].flat().sort() : [];
   const all = (reports ?? (await listReports(repository))).filter(({ kind }) => kind === restoreKind);
   // A run over other streams leaves a vanished stream as it is, also if that was restored.
   const kept = all.length - (after?.some(({ vanishedAt }) => vanishedAt !== null) ? atOnce : 0);

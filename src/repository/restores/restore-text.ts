@@ -1,5 +1,6 @@
-import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { countText, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreRecord } from "./restore-records.ts";
+import type { RestoredTail } from "./restored-tails.ts";
 
 /** What a restore did, for people: "replaced with 5,000 messages". Pure. */
 export function restoreText(record: RestoreRecord): string {
@@ -16,4 +17,14 @@ export function restoreText(record: RestoreRecord): string {
     keys: `${countText(returned, noun)} written back`,
   }[action];
   return `${what}${source ? `, from ${source}` : ""}${isElsewhere ? ", on other servers than those backed up" : ""}`;
+}
+
+/** What a stream lacks since a restore of its tail. Pure. */
+export function tailText({ missing, firstSequence, backups }: RestoredTail): string {
+  const amount =
+    missing === null
+      ? "the older messages are"
+      : `${countText(missing, "older message")} ${missing === 1 ? "is" : "are"}`;
+  const backup = timeText(backups.at(-1) ?? "");
+  return `it was restored from sequence ${groupDigits(firstSequence)} on, and ${amount} only in its backup of ${backup}`;
 }

@@ -1,5 +1,7 @@
 import { openLosses } from "../restores/open-losses.ts";
 import { type RestoreRecord, restoresSince, returnFinder } from "../restores/restore-records.ts";
+import { type RestoredTail, restoredTails, tailOf } from "../restores/restored-tails.ts";
+import { keyOf } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 
 /** A stream vanished, began again or lost messages. That is neither undone nor released. */
@@ -10,6 +12,8 @@ export interface UnreleasedLoss {
   readonly isGone: boolean;
   /** The time of the last backup before each loss, newest first; RFC 3339. */
   readonly backups: readonly [string, ...string[]];
+  /** Those of the losses that are the history of a restored tail. */
+  readonly tails?: readonly RestoredTail[] | undefined;
 }
 
 /**
@@ -22,10 +26,14 @@ export function unreleasedLosses(
 ): readonly UnreleasedLoss[] {
   const since = restoresSince(restores);
   const returnOf = returnFinder(restores);
+  const restored = restoredTails(restores);
   return entries.flatMap((entry) => {
     const { account, stream, vanishedAt } = entry;
     const [newest, ...older] = openLosses(entry, since(entry));
     const isGone = vanishedAt !== null && !entry.isRestart && returnOf(entry) === undefined;
-    return newest === undefined ? [] : [{ account, stream, isGone, backups: [newest, ...older] }];
+    if (newest === undefined) return [];
+    const backups = [newest, ...older] as const;
+    const tails = isGone ? [] : backups.flatMap((backup) => tailOf(restored.get(keyOf(entry)), backup) ?? []);
+    return [{ account, stream, isGone, backups, ...(tails.length > 0 && { tails }) }];
   });
 }

@@ -48,6 +48,8 @@ export interface StreamRecord {
   readonly config: StreamConfig;
   readonly state: StreamState;
   readonly consumers: readonly StoredConsumer[];
+  /** The consumers were asked when the stream had this sequence or a later one. Undefined: that is not known. */
+  readonly consumersAfter?: number | undefined;
   /** Sorted by sequence. Segments may contain messages that have since been deleted. */
   readonly segments: readonly Segment[];
   /** The index pages that list some of these segments. They may list others, too. */

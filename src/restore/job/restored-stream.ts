@@ -11,6 +11,7 @@ export function restoredStream(
   { source, options }: PreparedRestore,
   { plan, info, safetySnapshot }: ExecutedRestore,
 ): LoggedStream {
+  const stored = source instanceof RepositorySource ? source : undefined;
   return {
     stream: plan.stream,
     action: plan.action === "replace" ? "replace" : "create",
@@ -19,9 +20,9 @@ export function restoredStream(
     returned: info.state.messages,
     after: restoredState(info),
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],
-    isOfLatest: source instanceof RepositorySource && options.cut === undefined ? source.state.isLatest : undefined,
+    isOfLatest: stored && options.cut === undefined && stored.firstSequence === 0 ? stored.state.isLatest : undefined,
     safety: safetySnapshot,
-    backupsOf: source.whole?.account,
+    backupsOf: stored?.state.entry.account,
   };
 }
 

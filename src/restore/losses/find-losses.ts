@@ -42,7 +42,7 @@ export async function readKnownBackups(
   const repository = log.ownRepository;
   const isLastBackup = (one: BackupSource): boolean =>
     one instanceof RepositorySource && one.state.isLatest === true && !hasOpenLoss(one.state.entry);
-  const takesAll = !choices.cut && !choices.bucket?.keys && choices.ifExists !== "skip";
+  const takesAll = !choices.cut && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
   if (!repository || choices.as !== undefined || (takesAll && sources.every(isLastBackup))) return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
     const [account, entries, accidents] = await Promise.all([

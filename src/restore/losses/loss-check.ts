@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from "node:util";
 import { ignoring } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import type { ComparedBackup, RestoredPart } from "../../repository/restores/restore-records.ts";
+import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { ComparedBackup, RestoredPart, TailOfBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositorySources } from "../../source/repository-source.ts";
-import { currentDate } from "../../system/context.ts";
+import { clockOf, currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
@@ -47,10 +47,14 @@ export class LossCheck implements LossReview {
     const own = log.ownRepository && !isOfOtherAccount ? newest : undefined;
     const search = { stream, own, before, isRebuilt: ended.done !== undefined };
     const losses = isOfOtherAccount ? [] : await findLosses(this.#known, search).catch(ignoring());
-    const judged = await this.#judge(ended, losses ?? [], before);
+    const history = await this.#historyOf(ended);
+    const judged = await this.#judge(ended, losses ?? [], { before, history });
     // Without a loss, a cut still leaves messages in the backup that was read.
-    const isCutUnjudged = this.#isPart(ended) && !judged.some(({ isRead }) => isRead);
-    const leftInSource = isCutUnjudged ? await this.#count(this.#comparison(ended, sources, true)) : undefined;
+    const isCutUnjudged = this.#isPart(ended) && !judged.some(({ isRead, isOfTail }) => isRead || isOfTail);
+    const leftInSource = isCutUnjudged
+      ? (history ?? (await this.#count(this.#comparison(ended, withHistory(sources), true))))
+      : undefined;
+    const tail = await this.#tailOf(ended);
     const counts = sources.map((one) => (one instanceof RepositorySource ? one.countLostMessages().catch(() => 0) : 0));
     const unreadable = Math.max(0, ...(await Promise.all(counts)));
     const report = reportLosses({
@@ -61,6 +65,7 @@ export class LossCheck implements LossReview {
       losses: judged,
       isRecorded,
       leftInSource,
+      tail,
       isChecked: losses !== undefined && this.#known.kind !== "unreadable",
       startedAt: this.#startedAt,
       endedAt: currentDate(this.#job.context).toISOString(),
@@ -78,10 +83,17 @@ export class LossCheck implements LossReview {
     });
     // The undo of a consumer brings no message back, so only a loss that it has come across is worth a report.
     const isNews = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
-    return { report: isNews ? report : undefined, compared: judged.flatMap((one) => this.#recordOf(one)) };
+    return {
+      report: isNews ? report : undefined,
+      compared: judged.flatMap((one) => this.#recordOf(one, sources, tail)),
+    };
   }
 
-  async #judge(ended: EndedStream, losses: readonly Loss[], before: StreamInfo | undefined): Promise<Judged[]> {
+  async #judge(
+    ended: EndedStream,
+    losses: readonly Loss[],
+    { before, history }: { readonly before: StreamInfo | undefined; readonly history: Missing | undefined },
+  ): Promise<Judged[]> {
     const { plan, sources } = ended;
     const { before: endTime, lastSequence } = this.#job.choices.cut?.select ?? {};
     // A stream that exists and is skipped has got nothing of its backup.
@@ -96,10 +108,13 @@ export class LossCheck implements LossReview {
       const isAfterChosenEnd = givenUp.includes(loss.backup) || (isRead && (endTime ?? lastSequence) !== undefined);
       const verdict = judgeLoss({ isRead, isAfterChosenEnd, isPart });
       if (verdict !== "compare") return { ...loss, verdict };
+      // A tail of an earlier moment leaves out the history of the last backup too.
+      const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || isBackupOf(loss, sources[0] as BackupSource));
+      if (isOfTail && history?.count) return { ...loss, verdict, missing: history, isOfTail };
       const backups = repositorySources(loss.repository, loss.states);
       const missing = await this.#count(this.#comparison(ended, backups, isRead, isAfterChosenEnd));
       await Promise.all(backups.map((one) => one.close()));
-      return { ...loss, verdict, missing };
+      return { ...loss, verdict, missing, isOfTail };
     });
   }
 
@@ -130,19 +145,55 @@ export class LossCheck implements LossReview {
     const { cut, bucket } = this.#job.choices;
     const { before: _time, lastSequence: _sequence, ...others } = cut?.select ?? {};
     const isSelective = Object.values(others).some((value) => value !== undefined) || Boolean(bucket?.keys?.length);
-    return isSelective || isSalvaged(sources) || hasFailures === true;
+    return isSelective || startOf(sources) > 0 || isSalvaged(sources) || hasFailures === true;
+  }
+
+  /** Whether all that the restore has left out is history. */
+  #isTail({ plan, sources, done }: EndedStream): boolean {
+    return startOf(sources) > 0 && !this.#job.choices.cut && !isSalvaged(sources) && (done ?? plan.merge) !== undefined;
+  }
+
+  /**
+   * The history that has not expired, if the stream can have none of it. A comparison with the server could read all of
+   * it, and would only take away what the stream's limits leave no room for.
+   */
+  async #historyOf(ended: EndedStream): Promise<Missing | undefined> {
+    const { plan, sources, done } = ended;
+    const { found, returning } = plan.merge ?? {};
+    const hadNone = found === "missing" || (found === "created-anew" && Boolean(returning?.messages));
+    if (!this.#isTail(ended) || !(done ?? hadNone)) return undefined;
+    const { live, lastBefore } = (await withHistory(sources)[0]?.describe().catch(ignoring())) ?? {};
+    const oldestMs = clockOf(this.#job.context).now() - limitOf(plan.config.max_age) / 1e6;
+    const expired = oldestMs > 0 ? lastBefore?.(nanosecondsOf(new Date(Math.round(oldestMs)))) : 0;
+    return live && { count: live.upTo(startOf(sources) - 1).above(expired ?? 0).count, unit: "message" };
+  }
+
+  async #tailOf(ended: EndedStream): Promise<TailOfBackup | undefined> {
+    const { plan, sources } = ended;
+    if (!this.#isTail(ended)) return undefined;
+    const lastTime = (await withHistory(sources)[0]?.describe().catch(ignoring()))?.facts.lastTime;
+    if (!lastTime) return undefined;
+    const expiry = Date.parse(lastTime) + limitOf(plan.config.max_age) / 1e6;
+    const expiresAt = Number.isFinite(expiry) ? new Date(expiry).toISOString() : undefined;
+    return { firstSequence: startOf(sources), chosenAt: chosenAtOf(sources), lastTime, expiresAt };
   }
 
   /** A backup that came back whole is named by the record anyway. */
-  #recordOf({ backup, states, verdict, missing, isRead }: Judged): ComparedBackup | [] {
+  #recordOf(
+    { backup, states, verdict, missing, isRead, isOfTail }: Judged,
+    sources: readonly BackupSource[],
+    tail: TailOfBackup | undefined,
+  ): ComparedBackup | [] {
     if (verdict === "back" && !this.#job.choices.cut) return [];
     const times = states.flatMap(({ entry }) => [entry.record.followed?.since ?? [], entry.takenAt].flat());
-    const { select } = this.#job.choices.cut ?? {};
+    const { select: cut } = this.#job.choices.cut ?? {};
+    const select = startOf(sources) > 0 ? { ...cut, firstSequence: startOf(sources) } : cut;
     const count = missing ? missing.count : 0;
     return {
       backups: [...new Set(times.filter((time) => time <= backup))],
       missing: count,
       ...(count !== 0 && isRead && { isPart: true, part: select && partOf(select) }),
+      ...(count !== 0 && isOfTail && tail && { isPart: true, tail }),
     };
   }
 }
@@ -155,6 +206,13 @@ function isBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
   const entry = source instanceof RepositorySource && !source.state.seenUntil ? source.state.entry : undefined;
   return entry !== undefined && (entry.takenAt === backup || isDeepStrictEqual(entry.record, last?.record));
 }
+
+/** The sequence before which the restore has left messages out, or 0. Only the oldest source has one. */
+const startOf = ([oldest]: readonly BackupSource[]): number =>
+  oldest instanceof RepositorySource ? oldest.firstSequence : 0;
+
+const withHistory = (sources: readonly BackupSource[]): readonly BackupSource[] =>
+  sources.map((one) => (one instanceof RepositorySource ? one.ofState({ ...one.state, start: undefined }) : one));
 
 const isSalvaged = (sources: readonly BackupSource[]): boolean =>
   sources.some((one) => one instanceof RepositorySource && one.hasLostMessages);

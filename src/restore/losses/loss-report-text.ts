@@ -55,10 +55,14 @@ function inBackupItems(all: readonly PlainDataInBackup[]): readonly ReportItem[]
   const more = [...new Set(others.slice(shownStreams).map(nameOf))];
   return [
     ...(failed.length > 0 ? [{ text: `${shortNameList(failed.map(nameOf))}: not restored; see above.` }] : []),
-    ...others.slice(0, shownStreams).map((one) => {
+    ...others.slice(0, shownStreams).flatMap((one) => {
       const [what, toGet] = inBackupSentences(one);
-      const text = `${nameOf(one)}: ${what}.${one.isOpen ? " This loss stays open until you restore or release it." : ""}`;
-      return one.command ? { text: `${text} ${toGet}:`, command: one.command } : { text };
+      const expiry = one.expiresAt ? `, or until max_age has passed on ${timeText(one.expiresAt)}` : "";
+      const text = `${nameOf(one)}: ${what}.${one.isOpen ? ` This loss stays open until you restore or release it${expiry}.` : ""}`;
+      const copy = one.copyCommand
+        ? [{ text: "To read them at once, in a separate stream:", command: one.copyCommand }]
+        : [];
+      return [one.command ? { text: `${text} ${toGet}:`, command: one.command } : { text }, ...copy];
     }),
     ...(more.length > 0 ? [{ text: `There is more in ${shortNameList(more, 3)}, which ${Flag.json} lists.` }] : []),
   ];
@@ -80,6 +84,11 @@ function inBackupSentences({
     case "missing":
     case "failed":
       return [`${amount} in ${place}`, toGet];
+    case "history":
+      return [
+        `${amount} from before the tail, in ${place}`,
+        "A merge brings them back, but pauses the stream meanwhile. At a quiet hour, run",
+      ];
     case "damaged":
       return [
         `${amount} in ${place} that cannot be read. Only a copy of the repository can have ${count === 1 ? "it" : "them"}`,

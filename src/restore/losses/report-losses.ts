@@ -2,6 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
+import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { entryWord } from "../plan/keys-plan.ts";
@@ -23,6 +24,8 @@ export interface JudgedLoss {
   readonly verdict: LossVerdict;
   /** What the comparison with the server has found. */
   readonly missing?: Missing | undefined;
+  /** The restore has left out the oldest messages of that backup. */
+  readonly isOfTail?: boolean | undefined;
 }
 
 /** All that the report of one stream is made from. */
@@ -33,6 +36,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly losses: readonly JudgedLoss[];
   /** What a cut has left in a backup that precedes no loss. */
   readonly leftInSource: Missing | undefined;
+  /** Set if the restore has left out nothing but history. */
+  readonly tail?: TailOfBackup | undefined;
   /** The repository gets the result. Otherwise a loss that no backup has seen is open only from the next backup on. */
   readonly isRecorded: boolean;
   /** False: the repository could not be read. */
@@ -88,20 +93,35 @@ function lacking(facts: StreamFacts): Part[] {
     isRead && facts.unreadable > 0
       ? { ...part, reason: "damaged", count: facts.unreadable, unit: "message", command: null }
       : part;
-  const parts = losses.flatMap(({ backup, verdict, missing, isRead, seenAt, isPartlyRestored }): Part | [] => {
-    const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
-    if (verdict === "given-up") return { reason: "later", backup, command };
-    const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
-    return missing && missing.count !== 0
-      ? asRead({ reason: "missing", ...missing, backup, isOpen, command }, isRead)
-      : [];
-  });
+  const parts = losses.flatMap(
+    ({ backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail }): Part | [] => {
+      const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
+      if (verdict === "given-up") return { reason: "later", backup, command };
+      const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
+      if (!missing || missing.count === 0) return [];
+      const part: Part = { reason: "missing", ...missing, backup, isOpen, command };
+      return isOfTail ? asHistory(facts, asRead(part, isRead)) : asRead(part, isRead);
+    },
+  );
   if (!leftInSource || leftInSource.count === 0) return parts;
   const backup = source.state?.entry.takenAt ?? null;
   return [
     ...parts,
-    asRead({ reason: "missing", ...leftInSource, backup, command: restoreCommand(facts, backup, "merge") }),
+    asHistory(
+      facts,
+      asRead({ reason: "missing", ...leftInSource, backup, command: restoreCommand(facts, backup, "merge") }),
+    ),
   ];
+}
+
+/** An undo would also bring back what a chosen point in time has given up, so both commands name the backup. */
+function asHistory(facts: StreamFacts, part: Part): Part {
+  const { tail } = facts;
+  if (!tail) return part;
+  const [command, copyCommand] = ["merge", "side-by-side"].map((how) =>
+    restoreCommand(facts, part.backup ?? null, how),
+  );
+  return { ...part, reason: "history", command: command ?? null, copyCommand, expiresAt: tail.expiresAt };
 }
 
 /** `how`: the value of `--if-exists`. */

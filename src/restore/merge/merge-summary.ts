@@ -13,6 +13,7 @@ import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { isOrdered } from "../plan/plan-consumers.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
+import { restoreSeconds } from "../plan/restore-seconds.ts";
 import { roomForSwap } from "../plan/room-needed.ts";
 import { withWaitingPulls } from "../plan/workers-in-use.ts";
 import { losesPosition } from "../send/publish/recreate-consumers.ts";
@@ -24,12 +25,6 @@ interface Facts {
   readonly merge: Merge;
   readonly live: LiveHistory | undefined;
 }
-
-/** Measured on two cores: the fixed cost of a swap, and the messages and bytes that a server takes in a second. */
-const rates = {
-  standalone: { seconds: 0.3, messages: 600_000, bytes: 140e6 },
-  cluster: { seconds: 1.5, messages: 150_000, bytes: 60e6 },
-} as const;
 
 /** What people and programs are told of a merge. Pure. */
 export function summaryOf(
@@ -45,7 +40,6 @@ export function summaryOf(
 ): MergePlan {
   const { older, alignment, returning, removed } = merge;
   const { relation, newer: shifts } = alignment;
-  const rate = rates[clustered ? "cluster" : "standalone"];
   const { messages, decodedBytes } = merged.description.facts;
   const moved = live && shifts.last > 0 ? live.sequences.above(shifts.firstMoved - 1) : new SequenceRanges();
   // A stream that continues a backup from after the loss has moved all the same.
@@ -70,7 +64,7 @@ export function summaryOf(
     consumers: toldConsumers(merged, reported, version),
     waiting: withWaitingPulls(live?.reported ?? []),
     otherSettings: live ? settingsOf(older.description.config, live.info.config) : [],
-    refusedSeconds: Math.ceil(rate.seconds + messages / rate.messages + decodedBytes / rate.bytes),
+    refusedSeconds: restoreSeconds({ messages, bytes: decodedBytes }, clustered),
     roomBytes: grows + stages,
     isClustered: clustered,
   };

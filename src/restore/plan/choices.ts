@@ -3,6 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Cut } from "../../source/read-edited.ts";
+import type { StartChoice } from "../../source/tail/stream-start.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
 
@@ -19,6 +20,8 @@ export interface Choices {
   readonly as?: string | undefined;
   /** Restore only some of the messages. */
   readonly cut?: Cut | undefined;
+  /** Leave the older messages of each stream in the repository. */
+  readonly start?: StartChoice | undefined;
   readonly replicas?: number | undefined;
   readonly cluster?: string | undefined;
   readonly tags?: readonly string[] | undefined;

@@ -23,7 +23,7 @@ export interface DataBack extends OfStream {
 /** Data that a backup has, and the server has not. */
 export interface DataInBackup extends OfStream {
   /**
-   * `missing`: the restore has not brought it back. `later`: it is newer than the chosen point in time. `limits`: the
+   * `missing`: the restore has not brought it back. `history`: it is older than the restored tail. `later`: it is newer than the chosen point in time. `limits`: the
    * stream has no room for it. `lowered`: a limit that was lowered after the loss has removed it.
    * `damaged`: the backup cannot be read there. `rewritten`: old values of keys that were written or deleted after the backup.
    * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
@@ -31,6 +31,7 @@ export interface DataInBackup extends OfStream {
    */
   readonly reason:
     | "missing"
+    | "history"
     | "later"
     | "damaged"
     | "limits"
@@ -53,6 +54,10 @@ export interface DataInBackup extends OfStream {
   readonly isOpen: boolean;
   /** The command that gets the data. Null: the hint of an error says what to do. */
   readonly command: SuggestedCommand | null;
+  /** With `history`: the command that restores the backup under another name, and so blocks nobody. */
+  readonly copyCommand?: SuggestedCommand | undefined;
+  /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
+  readonly expiresAt?: string | undefined;
 }
 
 /** The time between a stream's last backup and its loss. What the stream received then may be gone. */
@@ -78,9 +83,11 @@ export interface PlainLossReport extends Omit<LossReport, "onlyInBackup"> {
   readonly onlyInBackup: readonly PlainDataInBackup[];
 }
 
-export interface PlainDataInBackup extends Omit<DataInBackup, "command"> {
+export interface PlainDataInBackup extends Omit<DataInBackup, "command" | "copyCommand"> {
   /** The command that gets the data. Null: the hint of an error says what to do. */
   readonly command: string | null;
+  /** With `history`: the command that restores the backup under another name, and so blocks nobody. */
+  readonly copyCommand?: string | undefined;
 }
 
 /** Adds the flags that lead a command to the repository and to the servers of `account`. */
@@ -89,9 +96,10 @@ export type CompleteCommand = (command: SuggestedCommand, account: string | unde
 /** Pure. */
 export const plainReport = (report: LossReport, complete: CompleteCommand): PlainLossReport => ({
   ...report,
-  onlyInBackup: report.onlyInBackup.map((one) => ({
+  onlyInBackup: report.onlyInBackup.map(({ copyCommand, ...one }) => ({
     ...one,
     command: one.command && complete(one.command, one.account),
+    ...(copyCommand && { copyCommand: complete(copyCommand, one.account) }),
   })),
 });
 

@@ -22,6 +22,7 @@ import { mqttGap } from "./mqtt-gap.ts";
 import { restoreName } from "./plan-config.ts";
 import { highestSeen } from "./plan-copies.ts";
 import { planRestore } from "./plan-restore.ts";
+import { planTail, tailWarnings } from "./plan-tail.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
 
@@ -131,10 +132,17 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     target,
     options,
   );
+  const { tail } = backup;
   const told = {
     ...planned,
+    ...(tail && { tail: planTail(tail, target.clustered) }),
     changes: [...editChanges(basis, content), ...planned.changes],
-    warnings: [...backup.warnings, ...(content.warnings ?? []), ...planned.warnings],
+    warnings: [
+      ...backup.warnings,
+      ...(tail ? tailWarnings(tail) : []),
+      ...(content.warnings ?? []),
+      ...planned.warnings,
+    ],
   };
   const plan = withSurroundings(told, basis, content);
   const first = { firstMaxBytes: firstMaxBytes(plan, facts, target, plan.action === "replace") };

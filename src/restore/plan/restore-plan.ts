@@ -12,6 +12,7 @@ import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Context } from "../../system/context.ts";
 import type { Choices, IfExists } from "./choices.ts";
 import type { KeysPlan } from "./keys-plan.ts";
+import type { TailPlan } from "./plan-tail.ts";
 
 export type { IfExists };
 
@@ -112,6 +113,8 @@ export interface RestorePlan {
     readonly streamLastSequence: number;
     readonly consumers: readonly string[];
   };
+  /** With `--tail`, `--first-seq` or `--after`: how much is restored, and how much stays in the backup. */
+  readonly tail?: TailPlan | undefined;
   /** With `--if-exists merge`. `expected` then describes the merged stream. */
   readonly merge?: MergePlan | undefined;
   /** Instead of `merge`, for a live bucket or object store. `expected` then describes it before the writes. */

@@ -145,7 +145,7 @@ async function planStream(
     (source) => !one.backup?.config.sources?.includes(source),
   );
   const warnings = [...warningsOf(plan), ...(starts.length > 0 ? [startsText] : [])];
-  const told = { changes: [...changes, ...plan.changes], warnings, refusals };
+  const told = { changes: [...changes, ...plan.changes], warnings, refusals, ...(plan.tail && { tail: plan.tail }) };
   const lacking = Math.max(
     0,
     bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0),

@@ -10,9 +10,10 @@ import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { statesToMerge } from "../choose/choose-backups.ts";
+import { chooseStarts, findCopies } from "../choose/choose-starts.ts";
 import { withFirst } from "../job/with-first.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import type { ProgressEvent } from "../restore-sources.ts";
+import { type ProgressEvent, withTimes } from "../restore-sources.ts";
 import { chooseSite, type SiteFacts, shareSite } from "./choose-site-backup.ts";
 import { type JoinedRun, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
 import { type RestoreSiteOptions, restoreSite, type SiteStreamResult } from "./restore-site.ts";
@@ -21,6 +22,7 @@ import { lackingBackups, type SiteBackup } from "./select-site.ts";
 import { revivedState } from "./shards/plan-parts.ts";
 import type { ShardEnd } from "./shards/restore-shard.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
+import type { SiteChoices } from "./site-run.ts";
 import { SiteShard, streamFinder } from "./site-shard.ts";
 import { SiteWorkers } from "./site-workers.ts";
 
@@ -81,7 +83,8 @@ export async function restoreAllAccounts(
     choose: (times) => chooseSite(repository, request, times),
     share: (chosen) => shareSite(repository, chosen),
   });
-  const backup = await backupOf(access, repository, run, request);
+  const choices = withTimes(request.options.choices, run.facts.times);
+  const backup = await backupOf({ signal }, { access, repository }, run, choices);
   const late = await lateAt(repository, request, run.facts.times);
   onEvent({ kind: "chosen", lostAt: run.facts.times.lostAt, lost: backup.lost ?? [] });
   const entries = backup.states.map(({ entry }) => entry);
@@ -101,6 +104,7 @@ export async function restoreAllAccounts(
   let began = clock.monotonic();
   const restored = await restoreSite(access, {
     ...request.options,
+    choices,
     repository,
     backup,
     part,
@@ -146,15 +150,17 @@ export async function restoreAllAccounts(
 }
 
 async function backupOf(
-  access: SiteAccess,
-  repository: Repository,
+  context: Context,
+  { access, repository }: { readonly access: SiteAccess; readonly repository: Repository },
   { facts, part, shard }: JoinedRun<SiteFacts>,
-  { options }: AllAccountsRequest,
+  { ifExists, start: choice }: SiteChoices,
 ): Promise<SiteBackup> {
   const own = part.map(({ state }) => state);
   const api = new JetStreamApi(access.system);
-  const states =
-    options.choices.ifExists === "merge" ? await statesToMerge(repository, { api }, own, facts.isLatest) : own;
+  const whole = ifExists === "merge" ? await statesToMerge(repository, { api }, own, facts.isLatest) : own;
+  const states = choice
+    ? await chooseStarts(repository, whole, { ...context, choice, copyOf: await findCopies(repository) })
+    : whole;
   // An origin continues after what the backups of its copies have seen, so it needs those of other shards too.
   const related = (await shard?.related()) ?? [];
   return {

@@ -1,5 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
-import { suggested } from "../../hints/shell-command.ts";
+import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import {
   type DataGap,
@@ -49,9 +49,12 @@ export async function readSiteLosses(
   const typed = (choices.accountMap ?? []).flatMap((pair) => [Flag.mapAccount, pair.join("=")]);
   const { words } = suggested`${{ typed }}`;
   // Without the map, a restore would go into the old account.
-  const mapped = ({ command, ...one }: DataInBackup): DataInBackup => ({
+  const withMap = (command: SuggestedCommand): SuggestedCommand =>
+    command.words[1] === "restore" ? { ...command, words: [...command.words, ...words] } : command;
+  const mapped = ({ command, copyCommand, ...one }: DataInBackup): DataInBackup => ({
     ...one,
-    command: command?.words[1] === "restore" ? { ...command, words: [...command.words, ...words] } : command,
+    command: command && withMap(command),
+    ...(copyCommand && { copyCommand: withMap(copyCommand) }),
   });
   return { ...report, onlyInBackup: report.onlyInBackup.map(mapped) };
 }

@@ -1,3 +1,4 @@
+import type { TailPlan } from "../plan/plan-tail.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 
 /** Everything that the restore of a site would do. `--dry-run` prints it, and `restoreSite` carries it out. */
@@ -57,6 +58,8 @@ export interface PlannedStream {
   readonly action: "create" | "merge" | "back" | "finish" | "skip" | "refuse";
   readonly messages: number;
   readonly bytes: number;
+  /** With `--tail`, `--first-seq` or `--after`. `messages` and `bytes` are then those of the tail. */
+  readonly tail?: TailPlan | undefined;
   /** The moment that comes back; RFC 3339. */
   readonly asOf: string;
   /** The keys of the streams that it copies from. */

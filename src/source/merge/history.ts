@@ -91,7 +91,7 @@ export function firstFrom(
   { source, sequences }: Pick<History, "source" | "sequences">,
   sequence: number,
 ): Promise<Stamp | undefined> {
-  return firstOf((take, kernels) => readOnly(source, sequences.above(sequence - 1), take, { kernels }));
+  return firstOf((take, kernels) => readOnly(source, sequences.above(sequence - 1), take, { kernels, isProbe: true }));
 }
 
 /** The first message that was stored at or after a time. Times ascend. */
@@ -115,8 +115,12 @@ export async function around(
     return { before: last > 0 ? await firstFrom(history, last) : undefined, since };
   }
   let [before, since]: (Stamp | undefined)[] = [];
+  // A record tells the segment, so the search gallops from there, and reads no other.
+  const near = description.lastBefore && Math.max(sequences.first, description.lastBefore(time));
   for (let [low, high] = [sequences.first, sequences.last]; low <= high && sequences.count > 0; ) {
-    const middle = Math.floor((low + high) / 2);
+    const half = Math.floor((low + high) / 2);
+    const middle: number =
+      near === undefined || near > high || since ? half : Math.min(high, Math.max(near, 2 * low - near));
     const stamp = await firstFrom(history, middle);
     if (stamp && stamp.time < time) [before, low] = [stamp, stamp.sequence + 1];
     else [since, high] = [stamp ?? since, middle - 1];

@@ -159,6 +159,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     storedBytes: share(older, returning.count, older.description.storedBytes) + newer.description.storedBytes,
     warnings: warningsOfMessages(older),
     inexact: [],
+    tail: older.description.tail,
   };
   const source: BackupSource = {
     stream: older.source.stream,

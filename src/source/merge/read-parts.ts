@@ -27,7 +27,7 @@ const stagingBytes = 512 * 1024;
  * the sources throw.
  */
 export async function* readParts(given: readonly Part[], take: Take, options: ReadOptions): AsyncGenerator<void> {
-  const { select = {}, only, signal, onRead, kernels = Kernels.create() } = options;
+  const { select = {}, only, signal, onRead, isProbe, kernels = Kernels.create() } = options;
   const { firstSequence = 1, lastSequence = Number.MAX_SAFE_INTEGER } = select;
   const parts = given
     .map((part) => {
@@ -50,7 +50,7 @@ export async function* readParts(given: readonly Part[], take: Take, options: Re
         for (let row = 0; row < batch.count; row++) sequence[row] = (sequence[row] as number) + part.shift;
       into(batch);
     };
-    return readOnly(part.source, part.sequences, moved, { signal, kernels: memory, onRead: count });
+    return readOnly(part.source, part.sequences, moved, { signal, kernels: memory, onRead: count, isProbe });
   };
   const follows = ({ sequences, shift }: Part, at: number): boolean => {
     const before = parts[at - 1];

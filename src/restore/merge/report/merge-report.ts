@@ -5,6 +5,7 @@ import { capitalized, countText, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import { faultLines } from "../../plan/fault.ts";
+import { tailLines } from "../../plan/plan-tail.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import { roomText } from "../../plan/room-needed.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
@@ -36,6 +37,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...(messages === 0 && moves.length > 0
       ? []
       : [`${countText(messages, "message")} ${verb(messages, "come")} back${which}.`]),
+    ...tailLines(plan.tail),
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),

@@ -79,6 +79,13 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .map((alarm): AlarmRow => ({ ...withCure(alarm), state: kinds[alarm.kind].state }));
   const faults = faultsOf(alarms, facts, overview);
   const unfinished = new Set(alarms.filter(isUnfinished).map(({ account, stream }) => `${account}/${stream}`));
+  const losses = Map.groupBy(
+    alarms.filter(({ kind }) => kind === "history"),
+    ({ account, stream }) => `${account}/${stream}`,
+  );
+  const onlyTails = new Set(
+    [...losses].flatMap(([key, own]) => (own.every(({ id }) => id.startsWith("tail ")) ? key : [])),
+  );
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
   const failedAt = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one.at]));
@@ -88,7 +95,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     // A backup that cannot be read is not safe, however new it is.
     const well = { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
     const usual = trouble ? unreadable : (failedAt.get(key) ?? "") > stream.safeUntil ? unanswered : well;
-    const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null && "deleted";
+    const cut = onlyTails.has(key) && "history not restored";
+    const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null ? "deleted" : cut;
     const { state, note } = fault ? { ...kinds[fault], ...(fault === "history" && closer && { note: closer }) } : usual;
     const accountName = nameOf(stream.account);
     return {

@@ -1,0 +1,38 @@
+import { keyOf } from "../snapshots/latest-entries.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import type { RestoreRecord, TailOfBackup } from "./restore-records.ts";
+
+/** A restore has brought back a backup from some sequence on, and has left its history out. */
+export interface RestoredTail extends TailOfBackup, Pick<StreamEntry, "account" | "stream"> {
+  /** When the restore was recorded; RFC 3339. */
+  readonly at: string;
+  /** The times of the backup. */
+  readonly backups: readonly string[];
+  /** How many messages were left out. Null: unknown. */
+  readonly missing: number | null;
+}
+
+/** The tails that no later restore has taken another part of, by "ACCOUNT/STREAM". `restores`: oldest first. Pure. */
+export function restoredTails(restores: readonly RestoreRecord[]): ReadonlyMap<string, readonly RestoredTail[]> {
+  const tails = new Map<string, readonly RestoredTail[]>();
+  for (const { account, stream, at, compared = [] } of restores) {
+    const key = keyOf({ account, stream });
+    for (const { backups, missing, tail } of compared.filter(({ isPart }) => isPart)) {
+      const others = (tails.get(key) ?? []).filter((one) => !one.backups.some((time) => backups.includes(time)));
+      tails.set(key, tail ? [...others, { ...tail, account, stream, at, backups, missing }] : others);
+    }
+  }
+  return tails;
+}
+
+/** The tail that was restored from the backup of this time. Pure. */
+export const tailOf = (tails: readonly RestoredTail[] | undefined, backup: string): RestoredTail | undefined =>
+  tails?.find(({ backups }) => backups.includes(backup));
+
+/**
+ * Whether the server would have removed every message of the backup by now. A `max_age` that was lowered since may be an
+ * accident, so it counts only as far as the restored one does. `maxAge`: the live one, in nanoseconds. Pure.
+ */
+export function hasExpired({ lastTime, expiresAt }: TailOfBackup, maxAge: number, nowMs: number): boolean {
+  return expiresAt !== undefined && Math.max(Date.parse(expiresAt), Date.parse(lastTime) + maxAge / 1e6) < nowMs;
+}

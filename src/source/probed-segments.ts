@@ -1,0 +1,22 @@
+import type { Repository } from "../repository/repository.ts";
+import type { Segment } from "../repository/snapshots/stream-record.ts";
+
+/** A search goes back and forth between two neighbours, and compares with an end of the stream. */
+const kept = 4;
+
+/** The newest last. They are shared by all streams, so that thousands of streams need no more memory than one. */
+const probed = new WeakMap<Repository, Map<string, Uint8Array>>();
+
+/** Reads segments one at a time, and keeps the last few for the next probe. Throws the repository's read errors. */
+export async function* probeSegments(
+  repository: Repository,
+  segments: readonly Segment[],
+): AsyncGenerator<readonly [Segment, Uint8Array]> {
+  for (const segment of segments) {
+    const key = `${segment.pack} ${segment.offset}`;
+    const entries = probed.get(repository)?.get(key) ?? (await repository.readPiece(segment));
+    const others = [...(probed.get(repository) ?? [])].filter(([one]) => one !== key);
+    probed.set(repository, new Map([...others, [key, entries] as const].slice(-kept)));
+    yield [segment, entries];
+  }
+}
