@@ -13,7 +13,12 @@ export interface LossReportJson {
 }
 
 /** Data that a backup has, and the server has not. */
-export interface DataInBackupJson extends Omit<PlainDataInBackup, "isOpen" | "isOfWholeBucket"> {
+export interface DataInBackupJson
+  extends Omit<PlainDataInBackup, "isOpen" | "isOfWholeBucket" | "copyCommand" | "expiresAt"> {
+  /** With `history`: the command that restores the backup under another name, and so blocks nobody. */
+  readonly copy_command?: string | undefined;
+  /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
+  readonly expires_at?: string | undefined;
   /** With `rewritten`: the command selects no keys, so the others go back too. */
   readonly whole_bucket?: boolean | undefined;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
@@ -32,10 +37,12 @@ export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup" | "
 
 export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): LossReportJson => ({
   back,
-  only_in_backup: onlyInBackup.map(({ isOpen, isOfWholeBucket, ...one }) => ({
+  only_in_backup: onlyInBackup.map(({ isOpen, isOfWholeBucket, copyCommand, expiresAt, ...one }) => ({
     ...one,
     open: isOpen,
     whole_bucket: isOfWholeBucket,
+    copy_command: copyCommand,
+    expires_at: expiresAt,
   })),
   in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, isOfDirectory, ...one }) => ({
     ...one,

@@ -7,7 +7,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 /** What was restored from a site's backups onto the servers of another one, oldest first. Throws the store's errors. */
 export async function restoresFrom(repository: Repository, site: KnownSite, holder: KnownSite) {
   return (await readRestores(repository.ofSite(holder))).flatMap(({ fromSite, ...restore }) =>
-    fromSite?.id === site.id ? { ...restore, backups: fromSite.backups } : [],
+    fromSite?.id === site.id ? { ...restore, backups: fromSite.backups, compared: fromSite.compared } : [],
   );
 }
 

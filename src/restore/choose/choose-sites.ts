@@ -85,7 +85,7 @@ export async function chooseSites(
   context: Context,
   repository: Repository,
   servers: AccountSource,
-  { toSite: name, dryRun, from: settled, ...choice }: SitesRequest,
+  { toSite, dryRun, from: settled, ...choice }: SitesRequest,
 ): Promise<ChosenSites> {
   const known = await readSites(repository);
   const same = known.find(({ number }) => number === settled?.number);
@@ -96,6 +96,11 @@ export async function chooseSites(
   );
   let [from] = (going.length > 0 ? going : open) as [KnownSite];
   if (from.version === 0 && from.stays.length === 0) return { repository: repository.ofSite(from), route: undefined };
+  // A command may have been suggested before another site moved onto its servers.
+  const successor = known.some((one) => one.name === toSite && !one.ended)
+    ? undefined
+    : known.findLast((one) => one.name === toSite)?.successor;
+  const name = known.find(({ id }) => id === successor)?.name ?? toSite;
   const identify = (request: SiteRequest): Promise<FoundSite> =>
     identifySite(context, repository, servers, { ...request, name, purpose: "restore" });
   if (going.length > 1) from = ownOrOnly(going, await identify({ dryRun: true }));

@@ -119,8 +119,9 @@ export class RestoreLog implements AsyncDisposable {
               ...one,
               ...place,
               backups: [...(id === undefined ? backups : []), ...saved],
+              compared: id === undefined ? one.compared : undefined,
               fromAccount: backupsOf === place.account ? undefined : backupsOf,
-              fromSite: id === undefined ? undefined : { id, backups },
+              fromSite: id === undefined ? undefined : { id, backups, compared: one.compared },
             };
           }),
         ),

@@ -3,6 +3,7 @@ import { ignoring } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { ComparedBackup, RestoredPart, TailOfBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositorySources } from "../../source/repository-source.ts";
@@ -15,7 +16,7 @@ import { targetStreams } from "../plan/target-streams.ts";
 import { type Comparison, countMissing } from "./count-missing.ts";
 import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { givenUpByTime, judgeLoss } from "./judge-loss.ts";
-import { type JudgedLoss, type Missing, reportLosses } from "./report-losses.ts";
+import { type JudgedLoss, type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
 
 /** After each stream of a job, compares the server with the last backup before each of its losses. */
 export class LossCheck implements LossReview {
@@ -55,6 +56,10 @@ export class LossCheck implements LossReview {
       ? (history ?? (await this.#count(this.#comparison(ended, withHistory(sources), true))))
       : undefined;
     const tail = await this.#tailOf(ended);
+    // The history becomes a loss also where the stream had none: after a replacement, and once a site has moved here.
+    const isOfAccount = newest?.state.entry.account === (tail && (await log.account().catch(ignoring())));
+    const last = tail && leftInSource && isOfAccount ? await newest?.newestEntry().catch(ignoring()) : undefined;
+    const ofHistory = last && { backup: last.takenAt, states: [{ entry: last }], missing: leftInSource };
     const counts = sources.map((one) => (one instanceof RepositorySource ? one.countLostMessages().catch(() => 0) : 0));
     const unreadable = Math.max(0, ...(await Promise.all(counts)));
     const report = reportLosses({
@@ -66,6 +71,7 @@ export class LossCheck implements LossReview {
       isRecorded,
       leftInSource,
       tail,
+      isHistoryOpen: isRecorded && own !== undefined && ofHistory !== undefined,
       isChecked: losses !== undefined && this.#known.kind !== "unreadable",
       startedAt: this.#startedAt,
       endedAt: currentDate(this.#job.context).toISOString(),
@@ -76,6 +82,7 @@ export class LossCheck implements LossReview {
         oldest: sources[0] instanceof RepositorySource ? sources[0].state.entry.takenAt : undefined,
         lastTime: newest ? null : ((await source.describe().catch(ignoring()))?.facts.lastTime ?? null),
         canUndo: own !== undefined,
+        sites: newest && sitesOf(newest.repository),
         isAlone: !newest && this.#known.kind !== "read",
       },
       // The flags of a site lead to every account, so a command has to name it.
@@ -85,7 +92,10 @@ export class LossCheck implements LossReview {
     const isNews = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
     return {
       report: isNews ? report : undefined,
-      compared: judged.flatMap((one) => this.#recordOf(one, sources, tail)),
+      compared: [
+        ...judged,
+        ...(ofHistory ? [{ ...ofHistory, verdict: "compare", isRead: true, isOfTail: true } as const] : []),
+      ].flatMap((one) => this.#recordOf(one, sources, tail)),
     };
   }
 
@@ -180,7 +190,7 @@ export class LossCheck implements LossReview {
 
   /** A backup that came back whole is named by the record anyway. */
   #recordOf(
-    { backup, states, verdict, missing, isRead, isOfTail }: Judged,
+    { backup, states, verdict, missing, isRead, isOfTail }: Omit<Judged, "repository" | "notBefore" | "seenAt">,
     sources: readonly BackupSource[],
     tail: TailOfBackup | undefined,
   ): ComparedBackup | [] {
@@ -210,6 +220,9 @@ function isBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
 /** The sequence before which the restore has left messages out, or 0. Only the oldest source has one. */
 const startOf = ([oldest]: readonly BackupSource[]): number =>
   oldest instanceof RepositorySource ? oldest.firstSequence : 0;
+
+const sitesOf = ({ site, target }: Repository): StreamFacts["source"]["sites"] =>
+  site && target.site && target.site.number !== site.number ? { from: site.name, to: target.site.name } : undefined;
 
 const withHistory = (sources: readonly BackupSource[]): readonly BackupSource[] =>
   sources.map((one) => (one instanceof RepositorySource ? one.ofState({ ...one.state, start: undefined }) : one));

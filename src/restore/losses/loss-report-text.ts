@@ -52,6 +52,7 @@ function inBackupItems(all: readonly PlainDataInBackup[]): readonly ReportItem[]
   const { failed = [], others = [] } = Object.groupBy(all, ({ reason }) => (reason === "failed" ? reason : "others"));
   // What keeps an alarm open must not be among those that are cut off.
   others.sort((a, b) => Number(b.isOpen) - Number(a.isOpen));
+  const site = others.find((one) => one.site)?.site;
   const more = [...new Set(others.slice(shownStreams).map(nameOf))];
   return [
     ...(failed.length > 0 ? [{ text: `${shortNameList(failed.map(nameOf))}: not restored; see above.` }] : []),
@@ -65,6 +66,13 @@ function inBackupItems(all: readonly PlainDataInBackup[]): readonly ReportItem[]
       return [one.command ? { text: `${text} ${toGet}:`, command: one.command } : { text }, ...copy];
     }),
     ...(more.length > 0 ? [{ text: `There is more in ${shortNameList(more, 3)}, which ${Flag.json} lists.` }] : []),
+    ...(site
+      ? [
+          {
+            text: `Only the backups of site ${site} have the history. No alarm reminds of that until ${site} has moved to these servers.`,
+          },
+        ]
+      : []),
   ];
 }
 

@@ -38,6 +38,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly leftInSource: Missing | undefined;
   /** Set if the restore has left out nothing but history. */
   readonly tail?: TailOfBackup | undefined;
+  /** The record of the restore makes `leftInSource` an open loss. */
+  readonly isHistoryOpen?: boolean | undefined;
   /** The repository gets the result. Otherwise a loss that no backup has seen is open only from the next backup on. */
   readonly isRecorded: boolean;
   /** False: the repository could not be read. */
@@ -57,6 +59,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
     readonly lastTime: string | null;
     /** It is a backup of these very servers and this account. */
     readonly canUndo: boolean;
+    /** Set if it is of another site than the servers: the names of both. */
+    readonly sites?: { readonly from: string; readonly to: string } | undefined;
     /** It is a directory, and no repository was looked at. */
     readonly isAlone: boolean;
   };
@@ -109,7 +113,13 @@ function lacking(facts: StreamFacts): Part[] {
     ...parts,
     asHistory(
       facts,
-      asRead({ reason: "missing", ...leftInSource, backup, command: restoreCommand(facts, backup, "merge") }),
+      asRead({
+        reason: "missing",
+        ...leftInSource,
+        backup,
+        isOpen: facts.isHistoryOpen ?? false,
+        command: restoreCommand(facts, backup, "merge"),
+      }),
     ),
   ];
 }
@@ -121,14 +131,23 @@ function asHistory(facts: StreamFacts, part: Part): Part {
   const [command, copyCommand] = ["merge", "side-by-side"].map((how) =>
     restoreCommand(facts, part.backup ?? null, how),
   );
-  return { ...part, reason: "history", command: command ?? null, copyCommand, expiresAt: tail.expiresAt };
+  return {
+    ...part,
+    reason: "history",
+    command: command ?? null,
+    copyCommand,
+    expiresAt: tail.expiresAt,
+    site: facts.source.sites?.from,
+  };
 }
 
 /** `how`: the value of `--if-exists`. */
 function restoreCommand({ source, typedName }: StreamFacts, time: string | null, how: string): SuggestedCommand {
+  // Once the servers have backups of their own, a command without these names would read those.
+  const typed = source.sites ? [Flag.site, source.sites.from, Flag.toSite, source.sites.to] : [];
   return time === null
     ? suggested`relight stream restore ${source.location} --if-exists ${how}`
-    : suggested`relight restore ${source.state?.chosenAt ?? time} ${typedName} --if-exists ${how}`;
+    : suggested`relight restore ${source.state?.chosenAt ?? time} ${typedName} --if-exists ${how} ${{ typed }}`;
 }
 
 /** What an unchanged `max_age` removes would be gone without the loss too, and so would overwritten values. */

@@ -58,6 +58,8 @@ export interface DataInBackup extends OfStream {
   readonly copyCommand?: SuggestedCommand | undefined;
   /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
   readonly expiresAt?: string | undefined;
+  /** With `history`: the backup is of this other site. The loss is open only once that site has moved to the servers. */
+  readonly site?: string | undefined;
 }
 
 /** The time between a stream's last backup and its loss. What the stream received then may be gone. */
