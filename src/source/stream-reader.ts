@@ -21,6 +21,8 @@ import { probeSegments } from "./probed-segments.ts";
 export interface ReadStreamOptions extends ReadOptions {
   /** Only these sequences. Segments without them are not read. */
   readonly only?: SequenceRanges | undefined;
+  /** Also compare each segment with the hash that names it, as a verification does. */
+  readonly checksHashes?: boolean | undefined;
   /** If set, each damaged segment is reported here, and reading goes on after it. */
   readonly onLost?: ((lost: LostMessages) => void) | undefined;
 }
@@ -171,7 +173,7 @@ export class StreamReader {
     take: (batch: EntryBatch) => void,
     options: ReadStreamOptions,
   ): AsyncGenerator<void> {
-    const { select = {}, only, signal, onRead, onLost, isProbe } = options;
+    const { select = {}, only, signal, onRead, onLost, isProbe, checksHashes } = options;
     const { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY } = select;
     const filter = new MessageFilter(select);
     let bytes = 0;
@@ -192,6 +194,8 @@ export class StreamReader {
             : this.#repository.readPieces(rest, { isShared: true });
           for await (const [segment, entries] of pieces) {
             signal?.throwIfAborted();
+            if (checksHashes && this.#repository.hash.ofSegment(entries) !== segment.name)
+              throw damagedSegment(this.record.stream, segment);
             const own = segment.isPart ? live.above(segment.first - 1).upTo(segment.last) : live;
             const found = reader.read(entries, (batch) => takeSelected(batch, own));
             if (!isProbe) freeMemory(entries);
