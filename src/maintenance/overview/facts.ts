@@ -17,6 +17,7 @@ import type { Failure } from "./alarm.ts";
 import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
+import { wholeSeconds } from "./partial-drills.ts";
 import { withPresentDamage } from "./present-damage.ts";
 import type { ReplicasReport } from "./replicas-report.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
@@ -151,7 +152,14 @@ export interface StreamDrills {
   /** The first thing that differed then. */
   readonly difference?: string | undefined;
   /** The last time that all came back; null: never. */
-  readonly proven: { readonly at: string; readonly messages: number; readonly restoreMs: number } | null;
+  readonly proven: {
+    readonly at: string;
+    /** Of the whole stream. */
+    readonly messages: number;
+    readonly restoreMs: number;
+    /** Only the newest part was restored, so `restoreMs` is an estimate. */
+    readonly isPartial?: true;
+  } | null;
 }
 
 /** What a repository says of its backups, as far as an overview needs it. */
@@ -345,8 +353,9 @@ function streamDrills({ latest, proven }: FoundDrills): StreamDrills {
     proven: proven
       ? {
           at: proven.time.toISOString(),
-          messages: proven.stream.messages,
-          restoreMs: proven.stream.restoreSeconds * 1_000,
+          messages: proven.stream.messages + (proven.stream.partial?.read.messages ?? 0),
+          restoreMs: wholeSeconds(proven.stream) * 1_000,
+          ...(proven.stream.partial && { isPartial: true }),
         }
       : null,
   };

@@ -65,6 +65,15 @@ describe("the overview of a repository", () => {
     );
   });
 
+  it("marks the time as an estimate where a drill restored only a part, also in the alarm", () => {
+    const proven = { at: at("09:00"), messages: 40_000, restoreMs: 11 * minute, isPartial: true } as const;
+    const drills = new Map([["APP/ORDERS", { lastAt: at("09:00"), hasFailed: false, proven }]]);
+    const known = facts([entry("ORDERS", "10:00")], { drills });
+    const overview = overviewOf(known, new Date(at("10:04")));
+    assert.deepEqual([overview.total?.partlyDrilled, overview.streams[0]?.isPartlyDrilled], [1, true]);
+    assert.match(alarmsOf(known, overview)[0]?.text ?? "", /11 min by an estimate from a drill of its newest part/);
+  });
+
   it("adds what a drill of the whole site took beside its streams", () => {
     const known = facts([entry("ORDERS", "10:00")], { drills: drilled(40_000, 2) });
     const newest = { ...known.newest, "drill-site": { at: at("09:00"), content: { beyondStreamsMs: minute } } };

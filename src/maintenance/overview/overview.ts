@@ -18,6 +18,8 @@ export interface StreamOverview {
   readonly target: StreamTarget;
   /** How long its restore takes, by its last drill and what it holds now; null: no drill has shown it. */
   readonly restoreMs: number | null;
+  /** That drill restored only the newest part, and read the rest. So `restoreMs` is an estimate. */
+  readonly isPartlyDrilled?: true;
   /** When a drill last restored it and found it right; null: never. */
   readonly provenAt: string | null;
   /** When all its stored messages were last compared with the server; null: never. */
@@ -45,6 +47,8 @@ export interface OverviewTotal {
   readonly lossMs: number;
   /** All restores, one after another, and what the last drill of the whole site took besides; null: of some it is not known. */
   readonly restoreMs: number | null;
+  /** How many streams were drilled only in part, if any. `restoreMs` is then an estimate. */
+  readonly partlyDrilled?: number;
   /** Since when every stream is proven; null: some never were. */
   readonly provenAt: string | null;
 }
@@ -117,6 +121,7 @@ function streamOverview(entry: StreamEntry, { target, drills, returnedAt, now }:
     vanishedAt,
     lossMs: vanishedAt === null ? lossMs : 0,
     restoreMs: proven ? proven.restoreMs * growth : null,
+    ...(proven?.isPartial && { isPartlyDrilled: true }),
     provenAt: proven?.at ?? null,
     comparedAt: entry.compared?.at ?? null,
     hasFailedDrill: drills?.hasFailed ?? false,
@@ -128,10 +133,12 @@ function totalOf(streams: readonly StreamOverview[], siteMs: number): OverviewTo
   if (present.length === 0) return null;
   const restores = present.map(({ restoreMs }) => restoreMs);
   const proofs = present.map(({ provenAt }) => provenAt);
+  const partlyDrilled = present.filter(({ isPartlyDrilled }) => isPartlyDrilled).length;
   return {
     streams: present.length,
     lossMs: present.reduce((most, { lossMs }) => Math.max(most, lossMs), 0),
     restoreMs: restores.includes(null) ? null : restores.reduce<number>((sum, one) => sum + (one ?? 0), siteMs),
+    ...(partlyDrilled > 0 && { partlyDrilled }),
     provenAt: proofs.includes(null) ? null : ([...proofs].sort()[0] ?? null),
   };
 }

@@ -3,13 +3,33 @@ export interface DrilledStream extends StreamComparison {
   readonly account: string;
   /** The moment that the backup shows; RFC 3339. */
   readonly takenAt: string;
-  /** From the repository into the server. */
+  /** From the repository into the server, as measured. With `partial`, this and `messages` are of the restored part. */
   readonly restoreSeconds: number;
+  /** Set if the stream did not fit, so that only its newest part was restored. */
+  readonly partial?: DrilledPart | undefined;
+}
+
+/** What a drill did with a stream that did not fit. */
+export interface DrilledPart {
+  /** Restored, and compared with the backup. */
+  readonly restored: DrilledMessages;
+  /** Only read from the repository, and verified. */
+  readonly read: DrilledMessages;
+  /** For a restore of the whole stream: the time of the part, scaled up. */
+  readonly estimatedSeconds: number;
+}
+
+export interface DrilledMessages {
+  readonly firstSequence: number;
+  readonly lastSequence: number;
+  readonly messages: number;
+  /** As a server counts them. */
+  readonly bytes: number;
 }
 
 /** The result of a drill, as the repository keeps it. */
 export interface RestoreDrillReport {
-  /** Every message and every consumer came back. */
+  /** Every restored message and every consumer came back, and no message that was only read is damaged. */
   readonly passed: boolean;
   /** What was asked for: "latest", or a part of a snapshot's id. */
   readonly snapshot: string;
@@ -20,6 +40,8 @@ export interface RestoreDrillReport {
   readonly seconds: {
     /** Until the server ran. */
     readonly start: number;
+    /** For the messages that were only read. Absent if all were restored. */
+    readonly read?: number;
     readonly restore: number;
     /** From the kill until the server had recovered. */
     readonly restart: number;
@@ -47,13 +69,16 @@ export type RestoreDrillEvent =
       /** The most disk space that it takes. */
       readonly bytes: number;
       readonly directory: string;
+      /** How many empty servers are used one after another, so that the streams fit. */
+      readonly rounds: number;
     }
   /** Something that takes time, such as a download of the server. */
   | { readonly kind: "preparing"; readonly text: string }
   /** `servers` is only present in a drill of the whole site. */
   | { readonly kind: "started"; readonly version: string; readonly servers?: number }
   | {
-      readonly kind: "restored";
+      /** `read`: the older messages of a stream that does not fit were verified. */
+      readonly kind: "restored" | "read";
       readonly stream: string;
       readonly messages: number;
       readonly seconds: number;

@@ -122,12 +122,14 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
       });
     }
     if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
+      const basis = row.isPartlyDrilled ? "by an estimate from a drill of its newest part" : "by its last drill";
+      const measure = row.isPartlyDrilled ? " To measure the time, give drills more space." : "";
       alarms.push({
         id: `slow-restore ${account}/${stream}`,
         kind: "slow-restore",
         ...about,
-        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} by its last drill, but \`back within\` allows ${spanText(target.backWithinMs)}`,
-        hint: "Give the stream limits, split it, or allow more time with `back within`.",
+        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} ${basis}, but \`back within\` allows ${spanText(target.backWithinMs)}`,
+        hint: `Give the stream limits, split it, or allow more time with \`back within\`.${measure}`,
       });
     }
   }
