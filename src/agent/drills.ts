@@ -1,6 +1,7 @@
 import { asRelightError } from "../errors.ts";
 import { attemptsKind, nextAttempts } from "../maintenance/overview/drill-attempts.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
+import { passedText } from "../maintenance/overview/partial-drills.ts";
 import { countText, shortNameList } from "../text/text.ts";
 import { partOfShard } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
@@ -19,7 +20,7 @@ export async function drill(context: DrillContext, streams: readonly string[]): 
   return isGood;
 }
 
-/** A stream that is damaged or too large for the disk must not block the drills of others. Its error is thrown last. */
+/** A stream that is damaged, or of which nothing fits on the disk, must not block the drills of others. Its error is thrown last. */
 export async function inPartsIfNeeded(
   streams: readonly string[],
   work: (some: readonly string[]) => Promise<void>,
@@ -63,7 +64,7 @@ async function drillTogether(
   });
   const failed = drilled.streams.filter(({ differences }) => differences.length > 0);
   const names = shortNameList(failed.map(({ stream }) => stream));
-  const came = failed.length === 0 ? "everything came back" : `these differ: ${names}`;
+  const came = failed.length === 0 ? passedText(drilled.streams) : `these differ: ${names}`;
   return {
     text: `restored ${countText(streams.length, "stream")} in a drill in ${Math.ceil(drilled.seconds.restore)} s: ${came}`,
     failed: failed.length > 0,

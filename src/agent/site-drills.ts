@@ -1,6 +1,7 @@
 import { isRelightError } from "../errors.ts";
 import { type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
+import { passedText } from "../maintenance/overview/partial-drills.ts";
 import { siteFaults } from "../maintenance/overview/site-alarms.ts";
 import { countText } from "../text/text.ts";
 import { newestTime } from "../time/newest-time.ts";
@@ -40,7 +41,7 @@ export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "
     });
     const [difference] = [...(site?.differences ?? []), ...streams.flatMap(({ differences }) => differences)];
     const what = `the whole site, with ${countText(streams.length, "stream")},`;
-    const came = passed ? "everything came back" : `not everything came back: ${difference}`;
+    const came = passed ? passedText(streams) : `not everything came back: ${difference}`;
     report("drill", `restored ${what} in a drill in ${Math.ceil(seconds.restore)} s: ${came}`, undefined, {
       failed: !passed,
     });

@@ -1,8 +1,12 @@
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode } from "../errors.ts";
 import type { DrillHistory, PastDrill } from "../maintenance/overview/last-drills.ts";
-import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
-import { type PastDrillJson, type Summary, summaryJson } from "./summary-json.ts";
+import type {
+  DrilledMessages,
+  DrilledStream,
+  RestoreDrillReport,
+} from "../maintenance/overview/restore-drill-report.ts";
+import { type DrilledMessagesJson, type PastDrillJson, type Summary, summaryJson } from "./summary-json.ts";
 
 /** What a drill restored, and what differed. */
 export function restoreDrillJson(report: RestoreDrillReport): Summary<"drill restore"> {
@@ -15,7 +19,23 @@ export function restoreDrillJson(report: RestoreDrillReport): Summary<"drill res
 function streamJson(drilled: DrilledStream): Summary<"drill restore">["streams"][number] {
   const { account, stream, takenAt, restoreSeconds, messages, consumers, differences, notes } = drilled;
   const about = { account, stream, taken_at: takenAt, restore_seconds: restoreSeconds };
-  return { ...about, messages, consumers, differences, notes };
+  return { ...about, messages, consumers, differences, notes, ...partialJson(drilled) };
+}
+
+function partialJson({ partial }: DrilledStream): Pick<PastDrillJson, "partial"> {
+  if (!partial) return {};
+  const { restored, read, estimatedSeconds } = partial;
+  return {
+    partial: {
+      restored: messagesJson(restored),
+      read: messagesJson(read),
+      estimated_restore_seconds: estimatedSeconds,
+    },
+  };
+}
+
+function messagesJson({ firstSequence, lastSequence, messages, bytes }: DrilledMessages): DrilledMessagesJson {
+  return { first_seq: firstSequence, last_seq: lastSequence, messages, bytes };
 }
 
 export function drillHistoryJson(histories: readonly DrillHistory[]): Summary<"drill list"> {
@@ -34,6 +54,7 @@ function pastJson(past: PastDrill | undefined): PastDrillJson | null {
     taken_at: stream.takenAt,
     messages: stream.messages,
     restore_seconds: stream.restoreSeconds,
+    ...partialJson(stream),
   };
 }
 

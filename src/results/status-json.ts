@@ -28,6 +28,8 @@ export interface StatusJson {
     readonly loss_seconds: number;
     /** When a drill last restored it; null: never. */
     readonly proven_at: string | null;
+    /** Set if that drill restored only its newest part, and read the rest. Its time to restore is then an estimate. */
+    readonly proven_in_part?: true;
   })[];
   /** The site that all this is about, if the repository has several, or a named one. Unless one was chosen, it is the worst. */
   readonly site?: string | undefined;
@@ -76,17 +78,20 @@ export function statusJson({
     alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since, incident }) => {
       return { id, kind, state, account, stream, text, cure, since, incident };
     }),
-    streams: streams.map(({ account, accountName, stream, state, note, messages, safeUntil, lossMs, provenAt }) => ({
-      account,
-      ...(accountName !== undefined && { account_name: accountName }),
-      stream,
-      state,
-      note,
-      messages,
-      backed_up_at: safeUntil,
-      loss_seconds: lossMs / 1_000,
-      proven_at: provenAt,
-    })),
+    streams: streams.map(
+      ({ account, accountName, stream, state, note, messages, safeUntil, lossMs, provenAt, isPartlyDrilled }) => ({
+        account,
+        ...(accountName !== undefined && { account_name: accountName }),
+        stream,
+        state,
+        note,
+        messages,
+        backed_up_at: safeUntil,
+        loss_seconds: lossMs / 1_000,
+        proven_at: provenAt,
+        ...(isPartlyDrilled && { proven_in_part: true }),
+      }),
+    ),
     ...(replicas.length > 0 && {
       replicas: replicas.map(({ account, stream, verifiedAt = null, notChecked = null, damage }) => {
         return { account, stream, verified_at: verifiedAt, not_checked: notChecked, damaged: damage?.servers ?? [] };

@@ -269,7 +269,7 @@ interface Summaries {
   "drill restore": Drill &
     LateShardsJson &
     Pick<RestoreDrillReport, "snapshot" | "site" | "seconds"> & {
-      readonly streams: readonly (Omit<DrilledStream, "takenAt" | "restoreSeconds"> & Restored)[];
+      readonly streams: readonly (Omit<DrilledStream, "takenAt" | "restoreSeconds" | "partial"> & Restored)[];
     };
   "drill list": {
     /** `proven` is the last drill in which the stream came back as it was. `failed` is the last one, if it did not. */
@@ -297,7 +297,27 @@ type Restores = {
   readonly restores?: readonly RestoreRecordJson[];
 };
 type Drill = { readonly exit_code?: 0 | 15; readonly server_version: string };
-type Restored = { readonly taken_at: string; readonly restore_seconds: number };
+type Restored = {
+  readonly taken_at: string;
+  /** As measured. With `partial`, this and `messages` are of the restored part. */
+  readonly restore_seconds: number;
+  /** Set if the stream did not fit, so that only its newest part was restored. */
+  readonly partial?: {
+    /** Restored, and compared with the backup. */
+    readonly restored: DrilledMessagesJson;
+    /** Only read from the repository, and verified. */
+    readonly read: DrilledMessagesJson;
+    /** For the whole stream: the time of the part, scaled up. */
+    readonly estimated_restore_seconds: number;
+  };
+};
+export interface DrilledMessagesJson {
+  readonly first_seq: number;
+  readonly last_seq: number;
+  readonly messages: number;
+  /** As a server counts them. */
+  readonly bytes: number;
+}
 export type PastDrillJson = Restored & {
   readonly at: string;
   readonly server_version: string;

@@ -74,12 +74,25 @@ export class Metrics {
     };
     streamGauge("stream_loss_seconds", "Messages of this time would be lost now", ({ lossMs }) => lossMs / 1_000);
     streamGauge("stream_loss_target_seconds", "What may be lost at most", ({ target }) => target.loseAtMostMs / 1_000);
-    streamGauge("stream_restore_seconds", "Duration of a restore, as the last drill has shown", ({ restoreMs }) => {
-      return restoreMs === null ? null : restoreMs / 1_000;
-    });
-    streamGauge("stream_proven_timestamp_seconds", "When a drill last restored the stream", ({ provenAt }) => {
-      return provenAt === null ? null : Date.parse(provenAt) / 1_000;
-    });
+    streamGauge(
+      "stream_restore_seconds",
+      "Duration of a restore, as the last drill has shown or estimated",
+      ({ restoreMs }) => {
+        return restoreMs === null ? null : restoreMs / 1_000;
+      },
+    );
+    streamGauge(
+      "stream_restore_estimated",
+      "1 if the last drill restored only the newest part, so that the duration is an estimate",
+      ({ restoreMs, isPartlyDrilled }) => (restoreMs === null ? null : Number(isPartlyDrilled ?? false)),
+    );
+    streamGauge(
+      "stream_proven_timestamp_seconds",
+      "When a drill last restored the stream, or its newest part",
+      ({ provenAt }) => {
+        return provenAt === null ? null : Date.parse(provenAt) / 1_000;
+      },
+    );
     streamGauge(
       "stream_compared_timestamp_seconds",
       "When the backup was last compared in full with the server",

@@ -1,6 +1,11 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { passedText } from "../../maintenance/overview/partial-drills.ts";
+import type {
+  DrilledStream,
+  RestoreDrillEvent,
+  RestoreDrillReport,
+} from "../../maintenance/overview/restore-drill-report.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
@@ -38,6 +43,7 @@ export function registerDrillRestore(parent: Command): void {
         "Starts a nats-server on this machine's loopback and in a temporary directory, and restores the streams of a snapshot into\n" +
           "it. It kills the server, starts it again, and compares every message and consumer with the backup. The repository keeps the\n" +
           "report: see `relight drill list`. It changes nothing else, and needs no running server.\n" +
+          "Of a stream that does not fit into the space, it restores the newest part, and verifies the rest by reading it.\n" +
           "With --all-accounts it rehearses the restore of the whole site, accounts included. Give it the keys that you keep for a\n" +
           "disaster, and it proves that they are enough. It never connects to your servers.",
       ),
@@ -129,8 +135,7 @@ export function registerDrillList(parent: Command): void {
           const rows = histories.map(({ account, stream, proven, failed }) => [
             `${account}/${stream}`,
             proven ? minute(proven.time) : "never",
-            proven ? groupDigits(proven.stream.messages) : "",
-            proven ? formatSeconds(proven.stream.restoreSeconds) : "",
+            ...(proven ? restoredCells(proven.stream) : ["", ""]),
             proven?.serverVersion ?? "",
             failed ? `FAILED ${minute(failed.time)}` : "",
           ]);
@@ -140,6 +145,12 @@ export function registerDrillList(parent: Command): void {
       },
     }),
   );
+}
+
+function restoredCells({ messages, restoreSeconds, partial }: DrilledStream): readonly string[] {
+  if (!partial) return [groupDigits(messages), formatSeconds(restoreSeconds)];
+  const all = groupDigits(messages + partial.read.messages);
+  return [`${groupDigits(messages)} of ${all}`, `${formatSeconds(partial.estimatedSeconds)} (estimate for all)`];
 }
 
 const minute = (time: Date): string => time.toISOString().slice(0, 16).replace("T", " ");
@@ -175,7 +186,7 @@ export function registerDrillVerifyReport(parent: Command): void {
           const took = `${formatSeconds(totalMs / 1_000)}, on nats-server ${serverVersion}`;
           printText(
             "The signature is right. The report has to say:\n\n" +
-              `${time}: ${passed ? "everything came back" : "not everything came back"}, ` +
+              `${time}: ${passed ? passedText(signed.report.streams) : "not everything came back"}, ` +
               `${countText(results.length, "stream")} with ${countText(messages, "message")} in ${took}\n\n`,
           );
           const rows = results.map((one) => [one.stream, groupDigits(one.messages), one.text]);

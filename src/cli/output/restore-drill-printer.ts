@@ -1,3 +1,4 @@
+import { partialText, wholeSeconds } from "../../maintenance/overview/partial-drills.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -16,6 +17,10 @@ export class RestoreDrillPrinter {
         this.#out.line(
           `This takes up to ${formatBytes(event.bytes)} in ${event.directory}, until the end of the drill.`,
         );
+        if (event.rounds > 1)
+          this.#out.line(
+            `The streams do not fit together, so there are ${event.rounds} rounds, each with an empty server.`,
+          );
         return;
       case "preparing":
         this.#out.line(event.text);
@@ -29,6 +34,11 @@ export class RestoreDrillPrinter {
       case "restored":
         this.#out.line(
           `  ${event.stream.padEnd(10)}  ${countText(event.messages, "message")} in ${formatSeconds(event.seconds)}`,
+        );
+        return;
+      case "read":
+        this.#out.line(
+          `  ${event.stream.padEnd(10)}  does not fit: ${countText(event.messages, "older message")} only read, in ${formatSeconds(event.seconds)}`,
         );
         return;
       case "restarted":
@@ -57,13 +67,17 @@ export class RestoreDrillPrinter {
       failed > 0
         ? `${failed} of ${countText(streams.length, "stream")} did not come back as they were`
         : "part of the site would not come back";
+    const partial = partialText(streams);
     const headline = passed
-      ? `Everything came back: ${accounts}${countText(messages, "message")}.`
+      ? `${partial ? "The restored messages" : "Everything"} came back: ${accounts}${countText(messages, "message")}.`
       : `THE DRILL FAILED: ${what}.`;
     this.#out.line(this.#out.bold(headline));
+    if (partial) this.#out.line(`${partial}.`);
     this.#out.line(
       `The restore took ${formatSeconds(seconds.restore)}, the whole drill ${formatSeconds(seconds.total)}.`,
     );
+    const estimate = streams.reduce((sum, one) => sum + wholeSeconds(one) - one.restoreSeconds, seconds.restore);
+    if (partial) this.#out.line(`A restore of all messages takes an estimated ${formatSeconds(estimate)}.`);
   }
 
   #list(heading: string, texts: readonly string[] = []): void {

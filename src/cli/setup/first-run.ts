@@ -10,6 +10,7 @@ import { logIn } from "../../jetstream/accounts/log-in.ts";
 import { copySite } from "../../maintenance/copy/copy-sites.ts";
 import { failureOf } from "../../maintenance/overview/alarm.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
+import { partialText, passedText } from "../../maintenance/overview/partial-drills.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { undecided } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -119,7 +120,7 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
       return at === 0 || (at < mostDrilled.streams && messages <= mostDrilled.messages);
     });
   const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent: () => {} };
-  const { passed, serverVersion } = await drillRestore(repository, request).catch(async (cause: unknown) => {
+  const { passed, serverVersion, streams } = await drillRestore(repository, request).catch(async (cause: unknown) => {
     const error = isRelightError(cause, "SERVER_NOT_FOUND") ? noServer(cause) : cause;
     // Without this report, the status would call backups safe that have never been restored.
     if (isRelightError(error) && error.code !== "CANCELLED") {
@@ -133,7 +134,8 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
     throw new RelightError("RESTORE_MISMATCH", "not everything came back", {
       hint: "See what differs: relight drill restore",
     });
-  return `${chosen.length} of ${countText(entries.length, "stream")} restored into a nats-server ${serverVersion}, and all came back`;
+  const came = partialText(streams) ? passedText(streams) : "all came back";
+  return `${chosen.length} of ${countText(entries.length, "stream")} restored into a nats-server ${serverVersion}, and ${came}`;
 }
 
 /** What pip and Go have said helps nobody who has just begun. */

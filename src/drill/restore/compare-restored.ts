@@ -8,12 +8,12 @@ import { withPosition } from "../../restore/send/compare/compare-consumers.ts";
 import { compareStream } from "../../restore/send/compare/compare-stream.ts";
 import { judgeDeviations } from "../../restore/send/compare/deviation.ts";
 import type { Context } from "../../system/context.ts";
-import { countText } from "../../text/text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { notCompared, readStream, unreadable } from "../read-stream.ts";
 import { asRestored } from "./as-restored.ts";
 import { outlinerFor } from "./drill-route.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
-import { isCopy } from "./plan-drill.ts";
+import { isCopy } from "./planned-stream.ts";
 
 /** Compares a restored stream with the repository. Throws CANCELLED. */
 export async function compareRestored(
@@ -21,7 +21,7 @@ export async function compareRestored(
   session: Session,
   restored: RestoredStream,
 ): Promise<StreamComparison> {
-  const { record } = restored.planned;
+  const { record, firstSequence = 1 } = restored.planned;
   const { stream } = record;
   if (restored.error) return notCompared(stream, `it was not restored: ${restored.error.message}`);
   const notes = [...restored.notes];
@@ -40,12 +40,19 @@ export async function compareRestored(
     const lasting = record.consumers.filter(outlivesRestart).map((one) => asRestored(one, record));
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
+    const behind = lasting.filter((one) => isBeforePart(one, firstSequence));
+    if (behind.length > 0) {
+      const names = shortNameList(behind.map(({ name }) => name));
+      notes.push(`consumers that are before the restored part exist, but their positions were not compared: ${names}`);
+    }
     const isExplained = isAcknowledged(restored, after, notes) || (hasGoneOn && hasMadeRoom(restored, after, notes));
     const deviations = compareStream(
       {
         outline: isExplained ? undefined : restored.outline,
         // Consumers that are created again count from 1. The restore has compared their positions.
-        consumers: lasting.map((one) => (restored.route ? { name: one.name } : withPosition(one))),
+        consumers: lasting.map((one) =>
+          restored.route || behind.includes(one) ? { name: one.name } : withPosition(one),
+        ),
       },
       { ...found, consumers: found.consumers.filter(outlivesRestart).map(withPosition) },
     );
@@ -62,6 +69,10 @@ export async function compareRestored(
     return unreadable(stream, error);
   }
 }
+
+/** A server moves such a consumer to the first message that it has, which says nothing about a whole restore. */
+const isBeforePart = ({ ack_floor }: ConsumerInfo, firstSequence: number): boolean =>
+  ack_floor.stream_seq < firstSequence - 1;
 
 /** The drill's own server publishes those too. */
 const takesServerEvents = ({ subjects = [] }: StreamConfig): boolean =>

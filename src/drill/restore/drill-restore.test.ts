@@ -117,7 +117,7 @@ describe("a restore drill", () => {
   });
 
   it("does not begin where the disk, the budget or the memory is too small", async () => {
-    const plan = { batches: [], bytes: 1_000, memoryBytes: 100, newest: undefined };
+    const plan = { batches: [], bytes: 1_000, memoryBytes: 100 };
     const room = await findRoom(".", undefined);
     checkRoom(plan, room);
     assert.throws(() => checkRoom({ ...plan, bytes: Number.MAX_SAFE_INTEGER }, room), { code: "FILE_SYSTEM" });

@@ -2,7 +2,7 @@ import { tmpdir } from "node:os";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { openSettingsSession } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { parseServerVersion } from "../../jetstream/server-version.ts";
+import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import {
   type DrilledStream,
@@ -24,9 +24,11 @@ import { stopwatch } from "../../system/stopwatch.ts";
 import { type FoundServer, findBundledServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
-import { checkRoom, findRoom } from "./drill-room.ts";
+import { type DrillRoom, findRoom } from "./drill-room.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
-import { type DrillPlan, planDrill } from "./plan-drill.ts";
+import { type DrillPlan, newestServer } from "./plan-drill.ts";
+import { planRounds } from "./plan-rounds.ts";
+import { type PlannedStream, plannedStream } from "./planned-stream.ts";
 import { restoreBatch } from "./restore-batch.ts";
 
 export interface RestoreDrillOptions extends EventContext<RestoreDrillEvent>, StreamSelection {
@@ -47,10 +49,11 @@ export interface RestoreDrillOptions extends EventContext<RestoreDrillEvent>, St
 
 /**
  * Proves that streams restore: restores them into a server of its own on loopback, kills and restarts that, and
- * compares every message and consumer with the repository, which keeps the report.
+ * compares every message and consumer with the repository, which keeps the report. Of a stream that does not fit, it
+ * restores the newest part, and reads the rest.
  *
  * Always cleans up. Differences are part of the report. Throws WRONG_KEY with a key that reads no messages, FILE_SYSTEM
- * where the drill does not fit, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
+ * where not even such a part fits, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
  */
 export async function drillRestore(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
   return await reportDrill(repository, options, () => runDrill(repository, options));
@@ -104,31 +107,79 @@ function withLateShards(report: RestoreDrillReport, late: readonly LateShard[]):
   return { ...report, passed: false, site: { accounts, differences: [...lacking, ...differences], unproven } };
 }
 
-/** Checks that a drill fits, and finds its nats-server. Throws FILE_SYSTEM, SERVER_NOT_FOUND, USAGE. */
-export async function prepareRestoreDrill(plan: DrillPlan, options: RestoreDrillOptions): Promise<FoundServer> {
+/** A drill that fits, with its nats-server. */
+export interface PreparedDrill {
+  readonly found: FoundServer;
+  readonly rounds: readonly DrillPlan[];
+}
+
+/**
+ * Finds the nats-server, and plans for the space that its version needs. Throws SERVER_NOT_FOUND, USAGE, FILE_SYSTEM, and
+ * what `plan` throws.
+ */
+export async function prepareRestoreDrill(
+  streams: readonly PlannedStream[],
+  plan: (version: ServerVersion, room: DrillRoom) => readonly DrillPlan[],
+  options: RestoreDrillOptions,
+): Promise<PreparedDrill> {
   const { onEvent } = options;
   const directory = tmpdir();
-  const states = plan.batches.flat().map(({ state }) => state);
-  const messages = states.reduce((sum, { entry }) => sum + entry.messages, 0);
-  onEvent?.({ kind: "planned", streams: states.length, messages, bytes: plan.bytes, directory });
-  checkRoom(plan, await findRoom(directory, options.maxBytes));
-  throwIfCancelled(options);
-  const found = await findDrillServer(plan.newest, options.serverVersion, (text) =>
+  const room = await findRoom(directory, options.maxBytes);
+  const found = await findDrillServer(newestServer(streams), options.serverVersion, (text) =>
     onEvent?.({ kind: "preparing", text }),
   );
   throwIfCancelled(options);
+  const rounds = plan(parseServerVersion(found.version) as ServerVersion, room);
+  const messages = streams.reduce((sum, { state }) => sum + state.entry.messages, 0);
+  const bytes = rounds.reduce((most, round) => Math.max(most, round.bytes), 0);
+  onEvent?.({ kind: "planned", streams: streams.length, messages, bytes, directory, rounds: rounds.length });
   await options.beforeStart?.();
-  return found;
+  return { found, rounds };
 }
 
 /** {@link drillRestore} without storing its report. */
 export async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
-  const { tool, onEvent, liftMaxAge = false } = options;
   const sinceBegin = stopwatch(options);
   const states = (await findStreams(repository, options)).filter(({ entry }) => isInShard(entry, options.shard));
-  const plan = await planDrill(repository, states);
-  const found = await prepareRestoreDrill(plan, options);
-  const accounts = [...new Set(states.map(({ entry }) => entry.account))];
+  const planned = await Array.fromAsync(states, (state) => plannedStream(repository, state));
+  const plan = (version: ServerVersion, room: DrillRoom): readonly DrillPlan[] => planRounds(planned, version, room);
+  const { found, rounds } = await prepareRestoreDrill(planned, plan, options);
+  const preparation = sinceBegin();
+  const results = await Array.fromAsync(rounds, (round) => runRound(repository, round, found, options));
+  const streams = results.flatMap((result) => result.streams);
+  const sum = (phase: keyof RoundResult["seconds"]): number =>
+    results.reduce((all, { seconds }) => all + seconds[phase], 0);
+  return {
+    passed: streams.every(({ differences }) => differences.length === 0),
+    snapshot: options.snapshot,
+    serverVersion: found.version,
+    streams,
+    seconds: {
+      start: preparation + sum("start"),
+      ...(sum("read") > 0 && { read: sum("read") }),
+      restore: sum("restore"),
+      restart: sum("restart"),
+      compare: sum("compare"),
+      total: sinceBegin(),
+    },
+  };
+}
+
+interface RoundResult {
+  readonly streams: readonly DrilledStream[];
+  readonly seconds: Readonly<Record<"start" | "read" | "restore" | "restart" | "compare", number>>;
+}
+
+/** Restores streams into an empty server, kills and restarts it, compares, and removes the server. */
+async function runRound(
+  repository: Repository,
+  plan: DrillPlan,
+  found: FoundServer,
+  options: RestoreDrillOptions,
+): Promise<RoundResult> {
+  const { tool, onEvent, liftMaxAge = false } = options;
+  const sinceBegin = stopwatch(options);
+  const accounts = [...new Set(plan.batches.flat().map(({ record }) => record.account))];
   await using server = await startDrillServer(found.path, accounts.length);
   const start = sinceBegin();
   onEvent?.({ kind: "started", version: found.version });
@@ -146,6 +197,7 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
     compareRestored(options, session, one);
   const inMemory = new Map<RestoredStream, StreamComparison>();
   let comparedEarly = 0;
+  let read = 0;
   for (const batch of plan.batches) {
     const account = batch[0]?.record.account ?? "";
     await inAccount(account, async (session) => {
@@ -154,6 +206,10 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
         restored: origins.get(account) ?? new Map(),
         tool,
         liftMaxAge,
+        onRead: (stream, { read: { messages }, seconds }) => {
+          read += seconds;
+          onEvent?.({ kind: "read", stream, messages, seconds });
+        },
         onRestored: (one) => {
           restored.push(one);
           const { stream } = one.planned.record;
@@ -173,7 +229,7 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
       comparedEarly += sinceBatch();
     });
   }
-  const restore = sinceRestore() - comparedEarly;
+  const restore = sinceRestore() - comparedEarly - read;
 
   throwIfCancelled(options);
   const sinceKill = stopwatch(options);
@@ -190,17 +246,13 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
         throwIfCancelled(options);
         const comparison = inMemory.get(one) ?? (await compare(session, one));
         onEvent?.({ kind: "compared", comparison });
-        streams.push({ ...comparison, account, takenAt: one.planned.record.takenAt, restoreSeconds: one.seconds });
+        const { planned, seconds: restoreSeconds, partial } = one;
+        const { takenAt } = planned.record;
+        streams.push({ ...comparison, account, takenAt, restoreSeconds, ...(partial && { partial }) });
       }
     });
   }
-  return {
-    passed: streams.every(({ differences }) => differences.length === 0),
-    snapshot: options.snapshot,
-    serverVersion: found.version,
-    streams,
-    seconds: { start, restore, restart, compare: sinceComparison() + comparedEarly, total: sinceBegin() },
-  };
+  return { streams, seconds: { start, read, restore, restart, compare: sinceComparison() + comparedEarly } };
 }
 
 const password = "drill";

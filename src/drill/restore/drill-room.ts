@@ -33,16 +33,21 @@ function usualBudget(text = process.env.RELIGHT_DRILL_SPACE): number {
   throw new RelightError("USAGE", `RELIGHT_DRILL_SPACE: "${text}" is not a size`, { hint: "Write it like 10GiB." });
 }
 
-/** Throws FILE_SYSTEM if the drill does not fit. Pure. */
-export function checkRoom(
-  { batches, bytes, memoryBytes }: DrillPlan,
-  { directory, free, budget, memory }: DrillRoom,
-): void {
+/** The other half is for Relight, and for what the server needs beside the messages. */
+const usableMemory = ({ memory }: DrillRoom): number => memory / 2;
+
+/** Pure. */
+export const fitsInto = ({ bytes, memoryBytes }: DrillPlan, room: DrillRoom): boolean =>
+  bytes <= Math.min(room.budget, room.free) && memoryBytes <= usableMemory(room);
+
+/** Throws FILE_SYSTEM if the drill does not fit. `advice` is added to the hint. Pure. */
+export function checkRoom({ batches, bytes, memoryBytes }: DrillPlan, room: DrillRoom, advice = ""): void {
+  const { directory, free, budget, memory } = room;
   const streams = batches.flat().map(({ record }) => keyOf(record));
   const refuse = (needs: string, hint: string): never => {
-    const fewer = streams.length > 1 ? " Or name fewer streams." : "";
-    throw new RelightError("FILE_SYSTEM", `the drill of ${shortNameList(streams, 3)} needs ${needs}`, {
-      hint: hint + fewer,
+    const part = batches[0]?.[0]?.firstSequence === undefined ? "" : "the newest messages of ";
+    throw new RelightError("FILE_SYSTEM", `the drill of ${part}${shortNameList(streams, 3)} needs ${needs}`, {
+      hint: `${hint} ${advice}`.trim(),
     });
   };
   const space = `up to ${formatBytes(bytes)} in ${directory}`;
@@ -51,8 +56,7 @@ export function checkRoom(
     refuse(`${space}, but may use only ${formatBytes(budget)}`, hint);
   }
   if (bytes > free) refuse(`${space}, which has ${formatBytes(free)}`, "Set TMPDIR to a directory with more space.");
-  // The other half is for Relight, and for what the server needs beside the messages.
-  if (memoryBytes > memory / 2) {
+  if (memoryBytes > usableMemory(room)) {
     const needs = `${formatBytes(2 * memoryBytes)} of memory, but the limit here is ${formatBytes(memory)}`;
     refuse(needs, "Raise the memory limit of the container or service.");
   }

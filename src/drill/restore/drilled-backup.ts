@@ -1,11 +1,18 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { Outline } from "../../formats/compare-outlines.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { DrilledPart } from "../../maintenance/overview/restore-drill-report.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+import { type Context, throwIfCancelled } from "../../system/context.ts";
+import { groupDigits } from "../../text/text.ts";
 import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";
 import { MessageAges } from "./message-ages.ts";
-import type { PlannedStream } from "./plan-drill.ts";
+import { MessageTally } from "./message-tally.ts";
+import { partialDrill, partialNotes } from "./partial-drill.ts";
+import type { PlannedStream } from "./planned-stream.ts";
+import { type Rest, readRest } from "./read-rest.ts";
 
 /** What became of a stream. */
 export interface RestoredStream {
@@ -18,7 +25,9 @@ export interface RestoredStream {
   /** Messages that the server may have dropped, as every consumer has acknowledged them. */
   readonly mayDrop: number;
   readonly route: MessageRoute;
-  /** What the restore of a site has found wrong with it. */
+  /** Set if only its newest part was restored, and the rest was read without a fault. */
+  readonly partial?: DrilledPart | undefined;
+  /** What was found wrong before the comparison: by the restore of a site, or in the part that was only read. */
   readonly differences?: readonly string[] | undefined;
   /** What the restore says it changes. */
   readonly notes: readonly string[];
@@ -39,6 +48,11 @@ export class DrilledBackup {
   readonly #route: MessageRoute;
   #outline: Outline | undefined;
   #ages: MessageAges | undefined;
+  #tally: MessageTally | undefined;
+  #rest: (Rest & { readonly ages: MessageAges | undefined }) | undefined;
+  /** What the backup says of itself. */
+  #warnings: readonly string[] = [];
+  readonly #differences: string[] = [];
 
   constructor(planned: PlannedStream, options: DrilledBackupOptions) {
     this.planned = planned;
@@ -51,46 +65,88 @@ export class DrilledBackup {
     return {
       stream: source.stream,
       location: source.location,
-      describe: async () => forDrill(await source.describe(), this.#options.replicas ?? 1),
+      describe: async () => {
+        const backup = await source.describe();
+        this.#warnings = backup.warnings;
+        return forDrill(backup, this.#options.replicas ?? 1);
+      },
       consumers: () => source.consumers(),
       close: () => source.close(),
       read: (take, options) => (this.#outline ? source.read(take, options) : this.#read(source, take, options)),
     };
   }
 
+  /** Verifies the messages that are not restored. A failure is a difference. Throws CANCELLED. */
+  async readRest(context: Context, repository: Repository): Promise<Rest | undefined> {
+    const ages = this.#newAges();
+    try {
+      this.#rest = { ...(await readRest(context, repository, this.planned, (batch) => ages?.messages(batch))), ages };
+    } catch (error) {
+      throwIfCancelled(context);
+      const part = `its messages before sequence ${groupDigits(this.planned.firstSequence ?? 1)}`;
+      this.#differences.push(`${part}, which were not restored, cannot be read: ${asRelightError(error).message}`);
+    }
+    return this.#rest;
+  }
+
+  /** Takes the result of a dry run for the whole stream: a restore may refuse that, and accept its part. */
+  plannedWhole(result: StreamRestoreResult): void {
+    if ("error" in result) this.#differences.push(`the whole stream would not be restored: ${result.error.message}`);
+  }
+
+  #newAges(): MessageAges | undefined {
+    // Messages that are published again get a new time.
+    if (this.#options.liftMaxAge || this.#route === "by-message") return undefined;
+    return new MessageAges(this.planned.record.config);
+  }
+
   async *#read(
     source: BackupSource,
     ...[take, options]: Parameters<BackupSource["read"]>
   ): ReturnType<BackupSource["read"]> {
-    const { liftMaxAge } = this.#options;
     const outliner = outlinerFor(this.#route);
-    // Messages that are published again get a new time.
-    const ages = liftMaxAge || this.#route === "by-message" ? undefined : new MessageAges(this.planned.record.config);
+    const ages = this.#newAges();
+    const tally = this.#rest && new MessageTally(this.planned.record.config);
     const end = yield* source.read((messages) => {
       ages?.messages(messages);
+      tally?.messages(messages);
       outliner.messages(messages);
       take(messages);
     }, options);
-    [this.#outline, this.#ages] = [outliner.finish(), ages];
+    [this.#outline, this.#ages, this.#tally] = [outliner.finish(), ages, tally];
     return end;
   }
 
   /** `result`: the restore's, or why there was none. */
   restored(result: StreamRestoreResult | { readonly error: unknown }, seconds: number): RestoredStream {
-    const notes = this.#ages?.notes() ?? [];
+    const rest = this.#rest;
+    const notes = this.#ages?.notes(rest?.ages) ?? [];
     const outline = this.#outline ?? outlinerFor(this.#route).finish();
-    const about = { planned: this.planned, route: this.#route, notes, outline, seconds };
+    const about = {
+      planned: this.planned,
+      route: this.#route,
+      notes,
+      outline,
+      seconds,
+      differences: this.#differences,
+    };
     if ("error" in result || result.status !== "restored") {
       return { ...about, mayDrop: 0, error: asRelightError("error" in result ? result.error : "it was skipped") };
     }
     const { messages, atLeast } = result.plan.expected;
-    return { ...about, notes: [...notes, ...notesOf(result, this.#route)], mayDrop: messages - atLeast };
+    const partial = rest && this.#tally && partialDrill(this.#tally.total, rest.read, seconds);
+    const ofRest = partial ? [...partialNotes(partial), ...rest.warnings] : [];
+    return { ...about, partial, notes: [...ofRest, ...notes, ...this.#notesOf(result)], mayDrop: messages - atLeast };
   }
-}
 
-function notesOf({ plan, done }: StreamRestoreResult & { readonly status: "restored" }, route: MessageRoute): string[] {
-  const told = route ? [...plan.warnings, ...done.outcome.notes] : done.doubts;
-  return [...plan.changes.map((change) => `in the drill, ${change}`), ...told];
+  #notesOf({ plan, done }: StreamRestoreResult & { readonly status: "restored" }): readonly string[] {
+    const told = this.#route ? [...plan.warnings, ...done.outcome.notes] : done.doubts;
+    const changes = plan.changes.map((change) => `in the drill, ${change}`);
+    if (this.planned.firstSequence === undefined) return [...changes, ...told];
+    // The drill describes its cut itself. Objects that the cut has divided are whole in the backup.
+    const isOfPart = (text: string): boolean => done.doubts.includes(text) && !this.#warnings.includes(text);
+    return [...changes.filter((text) => !text.endsWith("as requested")), ...told.filter((text) => !isOfPart(text))];
+  }
 }
 
 /** Removes the lifetimes of messages, and what needs the real servers. The restore lifts the lifetimes of consumers. */

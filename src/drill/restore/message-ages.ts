@@ -23,9 +23,11 @@ export class MessageAges {
     for (let row = 0; row < count && (rows.timestamp[row] as bigint) < this.#expiredBefore; row++) this.#expired++;
   }
 
-  notes(): readonly string[] {
-    if (this.#expired === 0) return [];
-    const share = `${this.#expired} of its ${countText(this.#all, "message")}`;
+  /** `rest` has counted the other messages of the stream. */
+  notes(rest?: MessageAges): readonly string[] {
+    const expired = this.#expired + (rest ? rest.#expired : 0);
+    if (expired === 0) return [];
+    const share = `${expired} of its ${countText(this.#all + (rest ? rest.#all : 0), "message")}`;
     return [`a restore loses ${share}, which are older than max_age; ${Flag.liftMaxAge} keeps them`];
   }
 }

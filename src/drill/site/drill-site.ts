@@ -85,7 +85,11 @@ async function runSiteDrill(
   const sinceBegin = stopwatch(options);
   const planned = await streamsToDrill(repository, backup, shard);
   const replicasOf = drillReplicas(site);
-  const found = await prepareRestoreDrill(planSiteDrill(planned, replicasOf), options);
+  const { found } = await prepareRestoreDrill(
+    planned,
+    (version, room) => [planSiteDrill(planned, replicasOf, version, room)],
+    options,
+  );
   const layout = siteLayout(
     site,
     planned.map(({ record }) => record),

@@ -1,10 +1,15 @@
+import { Flag } from "../../hints/flag.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { originsOf } from "../../restore/plan/copying-rules.ts";
 import { OriginFinder } from "../../restore/site/find-origins.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
-import { bytesOf, type DrillPlan, type PlannedStream, planOf } from "../restore/plan-drill.ts";
+import { checkRoom, type DrillRoom } from "../restore/drill-room.ts";
+import { bytesOf, type DrillPlan, planOf } from "../restore/plan-drill.ts";
+import { isInMemory, type PlannedStream, plannedStream } from "../restore/planned-stream.ts";
+import { spaceNeeded } from "../restore/space-needed.ts";
 
 /**
  * The streams that a drill restores: those of its shard, and the origins that they copy from. Throws what reading the
@@ -23,7 +28,7 @@ export async function streamsToDrill(
   const wanted = new Set(states.filter(({ entry }) => isInShard(entry, shard)));
   const streams: PlannedStream[] = [];
   for (const state of wanted) {
-    const stream = { state, record: await repository.readRecord(state.entry.record) };
+    const stream = await plannedStream(repository, state);
     streams.push(stream);
     const keys = originsOf(stream.record.config).flatMap((source) => finder.find(state.entry, source));
     for (const origin of keys.flatMap((key) => all.get(key) ?? [])) wanted.add(origin);
@@ -31,15 +36,29 @@ export async function streamsToDrill(
   return streams;
 }
 
-/** Streams in memory stay until the whole site is compared, and each replica needs its own room. Pure. */
+/** The restore of a site sends two large streams at once, or several small ones. */
+const atOnce = { large: 2, small: 9, smallBytes: 8 * 1024 * 1024 };
+
+/**
+ * Streams in memory stay until the whole site is compared, and each replica needs its own room. Throws FILE_SYSTEM if
+ * the site does not fit. Pure.
+ */
 export function planSiteDrill(
   streams: readonly PlannedStream[],
   replicasOf: (record: PlannedStream["record"]) => number,
+  version: ServerVersion,
+  room: DrillRoom,
 ): DrillPlan {
   const replicas = streams.flatMap((one) => Array.from({ length: replicasOf(one.record) }, () => one));
-  return {
-    ...planOf(streams),
-    bytes: planOf(replicas).bytes,
-    memoryBytes: bytesOf(replicas.filter(({ record }) => record.config.storage === "memory")),
+  const [few, many] = [spaceNeeded(replicas, version, atOnce.large), spaceNeeded(replicas, version, atOnce.small)];
+  const plan = {
+    ...planOf(streams, version),
+    bytes: Math.min(many, few + (atOnce.small - atOnce.large) * atOnce.smallBytes),
+    memoryBytes: bytesOf(replicas.filter(isInMemory)),
   };
+  const advice =
+    "A drill of the site needs room for all streams at once, and restores none in part. " +
+    `Without ${Flag.allAccounts}, streams are drilled in turns, and large ones in part.`;
+  checkRoom(plan, room, advice);
+  return plan;
 }

@@ -38,7 +38,7 @@ export interface V1WriterOptions {
 const blockBytes = 8 * 1024 * 1024;
 
 /** Gaps up to this size are filled inside a block. A larger gap starts a new block, where it costs nothing. */
-const maxFill = 1024;
+export const maxFill = 1024;
 
 const encoder = new TextEncoder();
 

@@ -365,6 +365,8 @@ export interface DrillRow {
   readonly streams: number;
   readonly messages: number;
   readonly totalMs: number;
+  /** Says what was only read, if a stream did not fit. `messages` counts the restored ones. */
+  readonly partial?: string | undefined;
 }
 
 export interface DrillDocument extends DrillRow {

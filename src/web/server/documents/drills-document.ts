@@ -1,4 +1,5 @@
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
+import { partialText } from "../../../maintenance/overview/partial-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "../../../maintenance/overview/restore-drill-report.ts";
 import { listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
@@ -8,11 +9,20 @@ import type { DrillDocument, DrillRow } from "../api.ts";
 /** Pure. */
 export function drillRow({ id, at, report: { passed, streams, seconds } }: PastDrillReport): DrillRow {
   const messages = streams.reduce((sum, one) => sum + one.messages, 0);
-  return { id, at, passed, messages, streams: streams.length, totalMs: seconds.total * 1_000 };
+  return {
+    id,
+    at,
+    passed,
+    messages,
+    streams: streams.length,
+    totalMs: seconds.total * 1_000,
+    partial: partialText(streams),
+  };
 }
 
 const phases = {
   start: "Start a nats-server",
+  read: "Read what did not fit",
   restore: "Restore",
   restart: "Kill the server, and start it again",
   compare: "Compare every message and consumer",
@@ -25,10 +35,10 @@ export function drillDocument(drill: PastDrillReport): Omit<DrillDocument, "sign
     ...drillRow(drill),
     serverVersion,
     site,
-    phases: Object.entries(phases).map(([phase, name]) => ({
-      name,
-      ms: seconds[phase as keyof typeof phases] * 1_000,
-    })),
+    phases: Object.entries(phases).flatMap(([phase, name]) => {
+      const taken = seconds[phase as keyof typeof phases];
+      return taken === undefined ? [] : { name, ms: taken * 1_000 };
+    }),
     results: streams.map(({ differences, notes, messages, ...stream }) => ({
       stream: keyOf(stream),
       messages,

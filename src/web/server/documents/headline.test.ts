@@ -29,6 +29,15 @@ describe("the headline", () => {
     );
   });
 
+  it("calls no time proven that is estimated from a part", () => {
+    assert.equal(
+      text({ now, alarms: [], total: { ...total, partlyDrilled: 2 }, safe: 38 }),
+      "38 streams are safe. If everything were lost now, 4 minutes of messages would be gone, " +
+        "and you would be back in an estimated 6 minutes. " +
+        "Drills have restored only the newest part of 2 streams, and verified the rest.",
+    );
+  });
+
   it("promises no time that no drill has shown", () => {
     const unproven = { ...total, lossMs: 20_000, restoreMs: null, provenAt: null };
     assert.equal(

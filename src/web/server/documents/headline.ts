@@ -2,7 +2,7 @@ import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import type { KnownSite } from "../../../repository/known-site.ts";
-import { groupDigits, shortNameList } from "../../../text/text.ts";
+import { countText, groupDigits, shortNameList } from "../../../text/text.ts";
 import { dayWords, spanText } from "../../../time/duration.ts";
 import { titleOf, unreadableTitle } from "../../problems.ts";
 import type { ShardRow } from "../api.ts";
@@ -93,9 +93,15 @@ function restoringWords(streams: readonly string[]): readonly string[] {
   return [`A restore of ${shortNameList(streams)} has not ended yet.`, `If it was killed, ${advice} with: ${command}`];
 }
 
-function costOf({ lossMs, restoreMs, provenAt }: OverviewTotal, now: Date): readonly string[] {
+function costOf({ lossMs, restoreMs, provenAt, partlyDrilled }: OverviewTotal, now: Date): readonly string[] {
   const lost = `If everything were lost now, ${spanWords(lossMs)} of messages would be gone`;
   if (restoreMs === null) return [`${lost}.`, "The time to restore is unknown until every stream has had a drill."];
+  if (partlyDrilled) {
+    return [
+      `${lost}, and you would be back in an estimated ${spanWords(restoreMs)}.`,
+      `Drills have restored only the newest part of ${countText(partlyDrilled, "stream")}, and verified the rest.`,
+    ];
+  }
   const proof = provenAt === null ? "" : ` (proven ${dayWords(new Date(provenAt), now)})`;
   return [`${lost}, and you would be back in about ${spanWords(restoreMs)}${proof}.`];
 }

@@ -1,6 +1,7 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
 import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
+import { passedText } from "../../../maintenance/overview/partial-drills.ts";
 import type { StoredAlarms } from "../../../maintenance/overview/stored-alarms.ts";
 import { listReports, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
@@ -70,7 +71,7 @@ export function streamDocument(source: StreamSource): StreamDocument {
     ...drills.flatMap(({ at, report }): readonly StreamEvent[] => {
       const drilled = report.streams.find((one) => keyOf(one) === key);
       if (!drilled) return [];
-      const [difference = "everything came back"] = drilled.differences;
+      const [difference = passedText([drilled])] = drilled.differences;
       return [{ at, kind: drilled.differences.length > 0 ? "failed-drill" : "drill", text: difference }];
     }),
   ];

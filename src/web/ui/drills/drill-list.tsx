@@ -39,7 +39,7 @@ export function DrillList() {
             </tr>
           </thead>
           <tbody>
-            {drills.map(({ id, at, passed, streams, messages, totalMs }) => (
+            {drills.map(({ id, at, passed, streams, messages, totalMs, partial }) => (
               <tr key={id}>
                 <th scope="row">
                   <a href={linkTo(["drills", id])}>
@@ -48,7 +48,7 @@ export function DrillList() {
                 </th>
                 <td>
                   <Mark state={passed ? "safe" : "wrong"} />
-                  {passed ? "all came back" : "not all came back"}
+                  {passed ? (partial ? "part restored, the rest verified" : "all came back") : "not all came back"}
                 </td>
                 <td class="number streams">{groupDigits(streams)}</td>
                 <td class="number messages">{groupDigits(messages)}</td>

@@ -14,7 +14,7 @@ interface Props {
 export function DrillReport({ id, repository }: Props) {
   const { document: drill, trouble } = useDocument<DrillDocument>(`drills/${encodeURIComponent(id)}`, 0);
   if (!drill) return <Pending trouble={trouble} title="This report cannot be shown." />;
-  const { at, passed, streams, messages, totalMs, serverVersion, site, phases, results, signature } = drill;
+  const { at, passed, streams, messages, totalMs, serverVersion, site, phases, results, signature, partial } = drill;
   return (
     <article class="report">
       <div class="headline">
@@ -24,9 +24,10 @@ export function DrillReport({ id, repository }: Props) {
         <h1 id="title">
           <Mark state={passed ? "safe" : "wrong"} />
           {passed
-            ? `Everything came back: ${groupDigits(messages)} messages of ${groupDigits(streams)} ${streams === 1 ? "stream" : "streams"}.`
+            ? `${partial ? "The restored messages" : "Everything"} came back: ${groupDigits(messages)} messages of ${groupDigits(streams)} ${streams === 1 ? "stream" : "streams"}.`
             : "Not everything came back."}
         </h1>
+        {partial && <p>{sentence(partial)}</p>}
         {site && site.accounts > 0 && (
           <p>This drill restored the whole site, with {countText(site.accounts, "account")}.</p>
         )}

@@ -33,9 +33,12 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
         <AtRisk row={row} />
       </td>
       <td class="restore number">
-        <Target ms={restoreMs} atMostMs={target.backWithinMs} />
+        <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} />
       </td>
-      <td class="proven">{provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}</td>
+      <td class="proven">
+        {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
+        {row.isPartlyDrilled && <small class="soft"> in part</small>}
+      </td>
       <td class="messages number">{groupDigits(messages)}</td>
       <td class="size number">{bytes !== null && formatBytes(bytes)}</td>
       <td class="trend">

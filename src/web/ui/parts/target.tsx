@@ -6,15 +6,17 @@ interface Props {
   readonly ms: number | null;
   /** null: nothing is promised. */
   readonly atMostMs: number | null;
+  readonly isEstimate?: boolean | undefined;
 }
 
 /** A span against what was promised: "4 min", "limit 15 min". */
-export function Target({ ms, atMostMs }: Props) {
+export function Target({ ms, atMostMs, isEstimate }: Props) {
   if (ms === null) return <span class="soft">not known</span>;
   const isMissed = atMostMs !== null && ms > atMostMs;
   return (
     <>
       {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "nothing" : tableSpan(ms)}
+      {isEstimate && <small class="soft"> estimated</small>}
       {atMostMs !== null && ms > 0 && <small class="limit"> limit {tableSpan(atMostMs)}</small>}
     </>
   );

@@ -128,12 +128,15 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
       <div>
         <dt>Restore takes</dt>
         <dd>
-          <Target ms={restoreMs} atMostMs={target.backWithinMs} />
+          <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} />
         </dd>
       </div>
       <div>
         <dt>Last proven</dt>
-        <dd>{provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}</dd>
+        <dd>
+          {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
+          {row.isPartlyDrilled && <small class="soft"> in part</small>}
+        </dd>
       </div>
       <div>
         <dt>Last compared</dt>

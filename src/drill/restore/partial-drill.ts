@@ -1,0 +1,19 @@
+import type { DrilledMessages, DrilledPart } from "../../maintenance/overview/restore-drill-report.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
+
+/** A restore costs time for each byte and for each message, so the estimate scales by the larger ratio. Pure. */
+export function partialDrill(restored: DrilledMessages, read: DrilledMessages, restoreSeconds: number): DrilledPart {
+  const ratio = (key: "bytes" | "messages"): number => 1 + read[key] / Math.max(1, restored[key]);
+  return { restored, read, estimatedSeconds: restoreSeconds * Math.max(ratio("bytes"), ratio("messages")) };
+}
+
+/** The same as notes, which earlier releases show too. Pure. */
+export const partialNotes = ({ restored, read, estimatedSeconds }: DrilledPart): readonly string[] => [
+  `only its newest part fits, and was restored: ${messagesText(restored)}`,
+  `the rest was only read and verified: ${messagesText(read)}`,
+  `a restore of the whole stream takes an estimated ${formatSeconds(estimatedSeconds)}`,
+];
+
+const messagesText = ({ firstSequence, lastSequence, messages, bytes }: DrilledMessages): string =>
+  `sequences ${groupDigits(firstSequence)} to ${groupDigits(lastSequence)} (${countText(messages, "message")}, ${formatBytes(bytes)})`;
