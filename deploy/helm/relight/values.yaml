@@ -107,7 +107,8 @@ claims:
 extraVolumes: []
 extraVolumeMounts: []
 
-# The size of each pod's /tmp. Drills need space for a copy of the streams, and do not begin if they need more than this.
+# The size of each pod's /tmp. A drill needs 1.05 times a stream's size, or 2.1 times before nats-server 2.12.6. Of a larger
+# stream it restores the newest part, verifies the rest by reading it, and estimates the time to restore.
 temporarySpace: 10Gi
 # With a storage class, each pod gets a volume of that size. Otherwise /tmp is on the node's disk.
 temporaryStorageClass: ""
