@@ -5,6 +5,7 @@ import { alarmsOf } from "../maintenance/overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { withConfirmed } from "../maintenance/overview/followed-facts.ts";
 import { overviewOf, type RepositoryOverview } from "../maintenance/overview/overview.ts";
+import { TailShares } from "../maintenance/overview/tail-shares.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -25,6 +26,7 @@ const promptMs = 2_000;
 export class RepositoryView {
   readonly #repository: Repository;
   readonly #reader: FactReader;
+  readonly #tails: TailShares;
   readonly #fileTargets: RepositoryFacts["fileTargets"];
   #aheadMs = 0;
   #readAt = Number.NEGATIVE_INFINITY;
@@ -57,6 +59,7 @@ export class RepositoryView {
     this.whereabouts = (account) => whereabouts(this.facts, account);
     this.#repository = repository;
     this.#reader = new FactReader(repository);
+    this.#tails = new TailShares(repository);
   }
 
   get now(): Date {
@@ -120,10 +123,11 @@ export class RepositoryView {
       const storeTime = (await this.#repository.store.now()).getTime();
       // A slow answer would move the clock far ahead, and raise false alarms.
       if (!this.isRead || this.clock.now() - asked < promptMs) this.#aheadMs = storeTime - asked;
-      const facts = await this.#reader.read(this.now);
+      const facts = { ...(await this.#reader.read(this.now)), fileTargets: this.#fileTargets };
+      const tailShares = await this.#tails.read(facts, this.now);
       // A read that began later may have finished first.
       if (began < this.#readAt) return;
-      this.facts = withConfirmed({ ...facts, fileTargets: this.#fileTargets }, this.#confirmed);
+      this.facts = withConfirmed({ ...facts, tailShares }, this.#confirmed);
       this.#readAt = began;
       this.#trouble = undefined;
     } catch (error) {

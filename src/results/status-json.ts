@@ -30,6 +30,8 @@ export interface StatusJson {
     readonly proven_at: string | null;
     /** Set if that drill restored only its newest part, and read the rest. Its time to restore is then an estimate. */
     readonly proven_in_part?: true;
+    /** Set if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
+    readonly tail_restore_seconds?: number;
   })[];
   /** The site that all this is about, if the repository has several, or a named one. Unless one was chosen, it is the worst. */
   readonly site?: string | undefined;
@@ -79,7 +81,19 @@ export function statusJson({
       return { id, kind, state, account, stream, text, cure, since, incident };
     }),
     streams: streams.map(
-      ({ account, accountName, stream, state, note, messages, safeUntil, lossMs, provenAt, isPartlyDrilled }) => ({
+      ({
+        account,
+        accountName,
+        stream,
+        state,
+        note,
+        messages,
+        safeUntil,
+        lossMs,
+        provenAt,
+        isPartlyDrilled,
+        tailMs,
+      }) => ({
         account,
         ...(accountName !== undefined && { account_name: accountName }),
         stream,
@@ -90,6 +104,7 @@ export function statusJson({
         loss_seconds: lossMs / 1_000,
         proven_at: provenAt,
         ...(isPartlyDrilled && { proven_in_part: true }),
+        ...(tailMs !== undefined && { tail_restore_seconds: tailMs / 1_000 }),
       }),
     ),
     ...(replicas.length > 0 && {

@@ -3,6 +3,11 @@ import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { headers } from "@nats-io/nats-core";
+import { alarmsOf } from "../../src/maintenance/overview/alarms.ts";
+import { FactReader } from "../../src/maintenance/overview/facts.ts";
+import { judgedFacts } from "../../src/maintenance/overview/judged-facts.ts";
+import { overviewOf } from "../../src/maintenance/overview/overview.ts";
+import { TailShares } from "../../src/maintenance/overview/tail-shares.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { chooseBackups, optionsToRestore } from "../../src/restore/choose/choose-backups.ts";
@@ -203,6 +208,26 @@ describe("a restore with a start", () => {
     await stage.expect(0, "backup", "--fail-until-released");
     assert.deepEqual(await losses(stage), []);
     assert.doesNotMatch((await offline(stage, "release", "S", "--dry-run")).stdout, /60 messages/);
+  });
+
+  it("is offered by the status, with its time, to a stream that would miss its target", async () => {
+    await using stage = await start();
+    await backedUp(stage);
+    await sleep(1_200);
+    await stage.expect(0, "backup");
+    const fileTargets = { loseAtMostMs: 3_600_000, backWithinMs: 60_000, exceptions: [] };
+    const repository = await Repository.open(new DiskStore(stage.path("repository")), {});
+    const proven = { at: new Date().toISOString(), messages: 60, restoreMs: 600_000 };
+    const drills = new Map(
+      ["S", "OTHER"].map((name) => [`$G/${name}`, { lastAt: proven.at, hasFailed: false, proven }]),
+    );
+    const facts = { ...(await new FactReader(repository).read()), drills, fileTargets };
+    const judged = judgedFacts({ ...facts, tailShares: await new TailShares(repository).read(facts, new Date()) });
+    const overview = overviewOf(judged, new Date());
+    const [other, own = 0] = overview.streams.map(({ tailMs }) => tailMs);
+    assert.ok(other === undefined && own > 80_000 && own < 120_000, `10 of 60 messages take ${own} ms`);
+    const alarm = alarmsOf(judged, overview).find(({ id }) => id === "slow-restore $G/S");
+    assert.match(`${alarm?.text} ${alarm?.hint}`, /about 10 min .*its tail would take about .*--tail/);
   });
 
   it("TL-5: reads little more than the tail from the store, also for a merge", async () => {

@@ -20,6 +20,8 @@ export interface StreamOverview {
   readonly restoreMs: number | null;
   /** That drill restored only the newest part, and read the rest. So `restoreMs` is an estimate. */
   readonly isPartlyDrilled?: true;
+  /** Only if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
+  readonly tailMs?: number;
   /** When a drill last restored it and found it right; null: never. */
   readonly provenAt: string | null;
   /** When all its stored messages were last compared with the server; null: never. */
@@ -74,12 +76,15 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       const stored = followed && followed.takenAt > entry.takenAt ? followed : entry;
       const confirmed = facts.confirmed?.get(keyOf(entry)) ?? "";
       const last = confirmed > stored.takenAt ? { ...stored, takenAt: confirmed } : stored;
-      return streamOverview(last, {
+      const row = streamOverview(last, {
         target,
         drills: facts.drills.get(keyOf(entry)),
         returnedAt: returnOf(stored),
         now,
       });
+      const share = missesBackWithin(row) ? facts.tailShares?.get(keyOf(entry)) : undefined;
+      const wholeMs = row.restoreMs ?? 0;
+      return share === undefined ? row : { ...row, tailMs: Math.max(share * wholeMs, Math.min(fixedMs, wholeMs)) };
     });
   return {
     at: now.toISOString(),
@@ -92,6 +97,13 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
 /** The time of the last backup, or of the restore that has brought the stream back since. Pure. */
 export const atRiskSince = ({ safeUntil, lossMs }: StreamOverview, now: number): string =>
   newestTime([safeUntil, new Date(now - lossMs).toISOString()]);
+
+/** Pure. */
+export const missesBackWithin = ({ restoreMs, target: { backWithinMs } }: StreamOverview): boolean =>
+  restoreMs !== null && backWithinMs !== null && restoreMs > backWithinMs;
+
+/** What even the smallest tail takes. */
+const fixedMs = 1_000;
 
 /** Below this number of messages, fixed costs dominate the time of a restore. */
 const fewMessages = 10_000;

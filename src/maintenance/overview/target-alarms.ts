@@ -1,3 +1,4 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import { type Targets, targetFinder } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
@@ -124,12 +125,16 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
     if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
       const basis = row.isPartlyDrilled ? "by an estimate from a drill of its newest part" : "by its last drill";
       const measure = row.isPartlyDrilled ? " To measure the time, give drills more space." : "";
+      const tail =
+        row.tailMs === undefined ? "" : `; its tail would take about ${spanText(row.tailMs, { roundUp: true })}`;
+      const command = shellCommand`relight restore latest ${keyOf(row)} --tail`;
+      const tailFirst = tail && ` After a loss, \`${command}\` restores only what its consumers still need.`;
       alarms.push({
         id: `slow-restore ${account}/${stream}`,
         kind: "slow-restore",
         ...about,
-        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} ${basis}, but \`back within\` allows ${spanText(target.backWithinMs)}`,
-        hint: `Give the stream limits, split it, or allow more time with \`back within\`.${measure}`,
+        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} ${basis}, but \`back within\` allows ${spanText(target.backWithinMs)}${tail}`,
+        hint: `Give the stream limits, split it, or allow more time with \`back within\`.${measure}${tailFirst}`,
       });
     }
   }

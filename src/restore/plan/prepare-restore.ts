@@ -247,12 +247,16 @@ function estimate(basis: RestoreBasis): Content {
   };
 }
 
+/** One of a plan's `changes`. Pure. */
+export const leftOutText = (count: number, all: number): string =>
+  `${count} of ${all} messages are left out, as requested`;
+
 function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
   if (!edit) return [];
   const [from, to, all] = [backup.config.name, edit.config.name, backup.facts.messages];
   return [
     ...(from === to ? [] : [`renamed from ${from} to ${to}`]),
-    ...(facts.messages < all ? [`${all - facts.messages} of ${all} messages are left out, as requested`] : []),
+    ...(facts.messages < all ? [leftOutText(all - facts.messages, all)] : []),
     ...(changes ?? edit.notes),
   ];
 }

@@ -4,6 +4,7 @@ import type { Whereabouts } from "../../../hints/suggested-commands.ts";
 import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
+import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
 import { damagedLastBackups, isRepaired } from "../../../maintenance/overview/present-damage.ts";
@@ -12,8 +13,7 @@ import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-a
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
-import { dayMs, hourMs } from "../../../time/duration.ts";
-import { newestTime } from "../../../time/newest-time.ts";
+import { dayMs } from "../../../time/duration.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { headline, retiredHeadline } from "./headline.ts";
 import { shardRows } from "./shard-rows.ts";
@@ -213,27 +213,4 @@ function trendOf(points: readonly BackupPoint[], times: readonly string[]): read
     while ((points[next]?.at ?? "~") <= time) next++;
     return points[next - 1]?.messages ?? [];
   });
-}
-
-/** Without an agent there are no targets. Most backups are then made every day. */
-const usualLossMs = 25 * hourMs;
-
-/** The facts, with targets for a repository that no agent works on. Pure. */
-function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
-  const { streams, newest } = facts;
-  if (newest.targets || streams.length === 0) return facts;
-  const accounts = [...new Set(streams.map(({ account }) => account))];
-  const at = newestTime(streams.map(({ takenAt }) => takenAt));
-  const content = {
-    accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
-    streams: null,
-    exclude: [],
-    loseAtMostMs: usualLossMs,
-    backWithinMs: null,
-    exceptions: [],
-    verifiedWithinMs: null,
-    provenWithinMs: null,
-    ...facts.fileTargets,
-  };
-  return { ...facts, newest: { ...newest, targets: { at, content } } };
 }

@@ -33,7 +33,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
         <AtRisk row={row} />
       </td>
       <td class="restore number">
-        <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} />
+        <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} tailMs={row.tailMs} />
       </td>
       <td class="proven">
         {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}

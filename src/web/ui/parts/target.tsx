@@ -7,10 +7,12 @@ interface Props {
   /** null: nothing is promised. */
   readonly atMostMs: number | null;
   readonly isEstimate?: boolean | undefined;
+  /** The time for a restore of the tail. */
+  readonly tailMs?: number | undefined;
 }
 
 /** A span against what was promised: "4 min", "limit 15 min". */
-export function Target({ ms, atMostMs, isEstimate }: Props) {
+export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
   if (ms === null) return <span class="soft">not known</span>;
   const isMissed = atMostMs !== null && ms > atMostMs;
   return (
@@ -18,6 +20,7 @@ export function Target({ ms, atMostMs, isEstimate }: Props) {
       {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "nothing" : tableSpan(ms)}
       {isEstimate && <small class="soft"> estimated</small>}
       {atMostMs !== null && ms > 0 && <small class="limit"> limit {tableSpan(atMostMs)}</small>}
+      {tailMs !== undefined && <small class="tail"> tail about {tableSpan(tailMs)}</small>}
     </>
   );
 }

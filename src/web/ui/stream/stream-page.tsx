@@ -128,7 +128,7 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
       <div>
         <dt>Restore takes</dt>
         <dd>
-          <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} />
+          <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} tailMs={row.tailMs} />
         </dd>
       </div>
       <div>
