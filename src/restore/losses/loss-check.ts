@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from "node:util";
 import { ignoring } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ComparedBackup, RestoredPart, TailOfBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositorySources } from "../../source/repository-source.ts";
-import { clockOf, currentDate } from "../../system/context.ts";
+import { currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
@@ -16,6 +16,7 @@ import { targetStreams } from "../plan/target-streams.ts";
 import { type Comparison, countMissing } from "./count-missing.ts";
 import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { givenUpByTime, judgeLoss } from "./judge-loss.ts";
+import { leftHistory, lossOfHistory, startOf, withHistory } from "./left-history.ts";
 import { type JudgedLoss, type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
 
 /** After each stream of a job, compares the server with the last backup before each of its losses. */
@@ -48,18 +49,17 @@ export class LossCheck implements LossReview {
     const own = log.ownRepository && !isOfOtherAccount ? newest : undefined;
     const search = { stream, own, before, isRebuilt: ended.done !== undefined };
     const losses = isOfOtherAccount ? [] : await findLosses(this.#known, search).catch(ignoring());
-    const history = await this.#historyOf(ended);
-    const judged = await this.#judge(ended, losses ?? [], { before, history });
+    const history = await leftHistory(this.#job, ended);
+    const judged = await this.#judge(ended, losses ?? [], before, history?.missing);
     // Without a loss, a cut still leaves messages in the backup that was read.
     const isCutUnjudged = this.#isPart(ended) && !judged.some(({ isRead, isOfTail }) => isRead || isOfTail);
     const leftInSource = isCutUnjudged
-      ? (history ?? (await this.#count(this.#comparison(ended, withHistory(sources), true))))
+      ? (history?.missing ?? (await this.#count(this.#comparison(ended, withHistory(sources), true))))
       : undefined;
-    const tail = await this.#tailOf(ended);
-    // The history becomes a loss also where the stream had none: after a replacement, and once a site has moved here.
-    const isOfAccount = newest?.state.entry.account === (tail && (await log.account().catch(ignoring())));
-    const last = tail && leftInSource && isOfAccount ? await newest?.newestEntry().catch(ignoring()) : undefined;
-    const ofHistory = last && { backup: last.takenAt, states: [{ entry: last }], missing: leftInSource };
+    const newLoss =
+      history &&
+      newest &&
+      (await lossOfHistory(this.#job, newest, { ...history, missing: leftInSource }).catch(ignoring()));
     const counts = sources.map((one) => (one instanceof RepositorySource ? one.countLostMessages().catch(() => 0) : 0));
     const unreadable = Math.max(0, ...(await Promise.all(counts)));
     const report = reportLosses({
@@ -70,8 +70,8 @@ export class LossCheck implements LossReview {
       losses: judged,
       isRecorded,
       leftInSource,
-      tail,
-      isHistoryOpen: isRecorded && own !== undefined && ofHistory !== undefined,
+      tail: history?.tail,
+      isHistoryOpen: isRecorded && own !== undefined && newLoss !== undefined,
       isChecked: losses !== undefined && this.#known.kind !== "unreadable",
       startedAt: this.#startedAt,
       endedAt: currentDate(this.#job.context).toISOString(),
@@ -90,19 +90,15 @@ export class LossCheck implements LossReview {
     });
     // The undo of a consumer brings no message back, so only a loss that it has come across is worth a report.
     const isNews = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
-    return {
-      report: isNews ? report : undefined,
-      compared: [
-        ...judged,
-        ...(ofHistory ? [{ ...ofHistory, verdict: "compare", isRead: true, isOfTail: true } as const] : []),
-      ].flatMap((one) => this.#recordOf(one, sources, tail)),
-    };
+    const compared = judged.flatMap((one) => this.#recordOf(one, sources, history?.tail));
+    return { report: isNews ? report : undefined, compared: newLoss ? [...compared, newLoss] : compared };
   }
 
   async #judge(
     ended: EndedStream,
     losses: readonly Loss[],
-    { before, history }: { readonly before: StreamInfo | undefined; readonly history: Missing | undefined },
+    before: StreamInfo | undefined,
+    history: Missing | undefined,
   ): Promise<Judged[]> {
     const { plan, sources } = ended;
     const { before: endTime, lastSequence } = this.#job.choices.cut?.select ?? {};
@@ -158,39 +154,9 @@ export class LossCheck implements LossReview {
     return isSelective || startOf(sources) > 0 || isSalvaged(sources) || hasFailures === true;
   }
 
-  /** Whether all that the restore has left out is history. */
-  #isTail({ plan, sources, done }: EndedStream): boolean {
-    return startOf(sources) > 0 && !this.#job.choices.cut && !isSalvaged(sources) && (done ?? plan.merge) !== undefined;
-  }
-
-  /**
-   * The history that has not expired, if the stream can have none of it. A comparison with the server could read all of
-   * it, and would only take away what the stream's limits leave no room for.
-   */
-  async #historyOf(ended: EndedStream): Promise<Missing | undefined> {
-    const { plan, sources, done } = ended;
-    const { found, returning } = plan.merge ?? {};
-    const hadNone = found === "missing" || (found === "created-anew" && Boolean(returning?.messages));
-    if (!this.#isTail(ended) || !(done ?? hadNone)) return undefined;
-    const { live, lastBefore } = (await withHistory(sources)[0]?.describe().catch(ignoring())) ?? {};
-    const oldestMs = clockOf(this.#job.context).now() - limitOf(plan.config.max_age) / 1e6;
-    const expired = oldestMs > 0 ? lastBefore?.(nanosecondsOf(new Date(Math.round(oldestMs)))) : 0;
-    return live && { count: live.upTo(startOf(sources) - 1).above(expired ?? 0).count, unit: "message" };
-  }
-
-  async #tailOf(ended: EndedStream): Promise<TailOfBackup | undefined> {
-    const { plan, sources } = ended;
-    if (!this.#isTail(ended)) return undefined;
-    const lastTime = (await withHistory(sources)[0]?.describe().catch(ignoring()))?.facts.lastTime;
-    if (!lastTime) return undefined;
-    const expiry = Date.parse(lastTime) + limitOf(plan.config.max_age) / 1e6;
-    const expiresAt = Number.isFinite(expiry) ? new Date(expiry).toISOString() : undefined;
-    return { firstSequence: startOf(sources), chosenAt: chosenAtOf(sources), lastTime, expiresAt };
-  }
-
   /** A backup that came back whole is named by the record anyway. */
   #recordOf(
-    { backup, states, verdict, missing, isRead, isOfTail }: Omit<Judged, "repository" | "notBefore" | "seenAt">,
+    { backup, states, verdict, missing, isRead, isOfTail }: Judged,
     sources: readonly BackupSource[],
     tail: TailOfBackup | undefined,
   ): ComparedBackup | [] {
@@ -217,15 +183,8 @@ function isBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
   return entry !== undefined && (entry.takenAt === backup || isDeepStrictEqual(entry.record, last?.record));
 }
 
-/** The sequence before which the restore has left messages out, or 0. Only the oldest source has one. */
-const startOf = ([oldest]: readonly BackupSource[]): number =>
-  oldest instanceof RepositorySource ? oldest.firstSequence : 0;
-
 const sitesOf = ({ site, target }: Repository): StreamFacts["source"]["sites"] =>
   site && target.site && target.site.number !== site.number ? { from: site.name, to: target.site.name } : undefined;
-
-const withHistory = (sources: readonly BackupSource[]): readonly BackupSource[] =>
-  sources.map((one) => (one instanceof RepositorySource ? one.ofState({ ...one.state, start: undefined }) : one));
 
 const isSalvaged = (sources: readonly BackupSource[]): boolean =>
   sources.some((one) => one instanceof RepositorySource && one.hasLostMessages);

@@ -97,16 +97,15 @@ function lacking(facts: StreamFacts): Part[] {
     isRead && facts.unreadable > 0
       ? { ...part, reason: "damaged", count: facts.unreadable, unit: "message", command: null }
       : part;
-  const parts = losses.flatMap(
-    ({ backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail }): Part | [] => {
-      const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
-      if (verdict === "given-up") return { reason: "later", backup, command };
-      const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
-      if (!missing || missing.count === 0) return [];
-      const part: Part = { reason: "missing", ...missing, backup, isOpen, command };
-      return isOfTail ? asHistory(facts, asRead(part, isRead)) : asRead(part, isRead);
-    },
-  );
+  const parts = losses.flatMap((loss): Part | [] => {
+    const { backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail } = loss;
+    const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
+    if (verdict === "given-up") return { reason: "later", backup, command };
+    const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
+    if (!missing || missing.count === 0) return [];
+    const part: Part = { reason: "missing", ...missing, backup, isOpen, command };
+    return isOfTail ? asHistory(facts, asRead(part, isRead)) : asRead(part, isRead);
+  });
   if (!leftInSource || leftInSource.count === 0) return parts;
   const backup = source.state?.entry.takenAt ?? null;
   return [
