@@ -25,6 +25,7 @@ import {
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
 import { FollowedLosses } from "./followed-losses.ts";
+import { type KeptProgress, keptProgress } from "./kept-progress.ts";
 import { MergeBudget } from "./merge-levels.ts";
 import {
   type AccountsOfRun,
@@ -65,6 +66,8 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
+  /** Called at the end of a run that has failed, in whole or in part, if the next one has something to continue. */
+  readonly onKept?: ((kept: KeptProgress) => void) | undefined;
 }
 
 export interface RepositoryBackup {
@@ -108,9 +111,36 @@ export async function backupToRepository(
   const [ofRun, options] = await accountsOfRun(repository, source, given);
   const { connection } = ofRun;
   const firstServer = connection?.info?.server_id;
+  const isSameServer = (): boolean => !connection?.info || connection.info.server_id === firstServer;
+  await using run = await Run.begin(repository, () => ofRun.serverTime(), options.shard);
+  const progress = new ProgressNotes(run, options, isSameServer);
+  let backup: RepositoryBackup | undefined;
+  try {
+    backup = await storeAndCommit(repository, { ofRun, run, progress, isSameServer }, options);
+    return backup;
+  } finally {
+    await progress.end();
+    const kept = keptProgress(run, backup, options);
+    if (kept) options.onKept?.(kept);
+  }
+}
+
+interface BegunRun {
+  readonly ofRun: AccountsOfRun;
+  readonly run: Run;
+  readonly progress: ProgressNotes;
+  /** False once the client has reconnected to another server. */
+  readonly isSameServer: () => boolean;
+}
+
+async function storeAndCommit(
+  repository: Repository,
+  { ofRun, run, progress, isSameServer }: BegunRun,
+  options: RepositoryBackupOptions,
+): Promise<RepositoryBackup> {
+  const { connection } = ofRun;
   const { signal, onResult, tool } = options;
   const clock = clockOf(options);
-  await using run = await Run.begin(repository, () => ofRun.serverTime(), options.shard);
   const siteRecord = await ofRun.record(repository, run.started);
   const began = clock.now();
   const now = (): string => new Date(run.started.getTime() + clock.now() - began).toISOString();
@@ -129,7 +159,6 @@ export async function backupToRepository(
   ]);
   const outOfReach = new Set([...damaged, ...run.archived, ...run.missing]);
   const followed = await FollowedLosses.read(repository, run.known, run.shard);
-  const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
   // A restore waits for its safety backup.
   const mergeBudget = options.listed ? undefined : new MergeBudget();
@@ -200,7 +229,7 @@ export async function backupToRepository(
   const named = ({ account, stream }: Pick<StreamEntry, "account" | "stream">) => ({ account, stream });
   const raftGroups = done.flatMap((one) => one.raftGroups).slice(0, 30);
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
-  if (connection?.info && connection.info.server_id !== firstServer) await options.confirmSite?.();
+  if (!isSameServer()) await options.confirmSite?.();
   const snapshot = await run.commit({
     tool,
     server,

@@ -15,13 +15,15 @@ export interface Continuation {
   readonly from: number;
   /** Messages up to this sequence are only compared, not stored. */
   readonly keptThrough: number;
+  /** The marked message that vouches for the kept ones, or 0 if the stream has none of those any more. */
+  readonly anchor: number;
 }
 
 /** A smaller last segment is written again with the new messages, so that a small stream stays in one piece. */
 const tinySegmentBytes = 32 * 1024;
 
 /** Keeps nothing. */
-export const fromTheStart: Continuation = { kept: [], from: 0, keptThrough: 0 };
+export const fromTheStart: Continuation = { kept: [], from: 0, keptThrough: 0, anchor: 0 };
 
 /**
  * Decides where to continue. `live`: the messages that the stream has now. Pure.
@@ -38,7 +40,7 @@ export function continuationOf(known: StreamRecord, live: SequenceRanges): Conti
   const end = Math.min(small, doubtful.count > 0 ? doubtful.first : known.through + 1);
   const kept = known.segments.filter((segment) => segment.last < end);
   const keptThrough = Math.min(end, known.segments[kept.length]?.first ?? end) - 1;
-  return { kept, keptThrough, from: Math.min(keptThrough + 1, anchor ?? end) };
+  return { kept, keptThrough, anchor: anchor ?? 0, from: Math.min(keptThrough + 1, anchor ?? end) };
 }
 
 /** Compares what arrives from the server with the end of the last backup. */
@@ -83,15 +85,19 @@ export class ContinuityCheck {
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. */
   verdict(info: StreamInfo): string | undefined {
-    const { created, stream, takenAt, serverTime, state } = this.#known;
+    const { stream, takenAt } = this.#known;
     if (this.#tooYoung > this.confirmed) return rewritten(stream, this.#tooYoung);
     // An empty stream has no messages to recognise it by, and nothing to lose.
-    if (info.created === created || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
-    // After a restart, servers before 2.14 tell the time of an update. What the backup saw after that is this stream.
-    const told = Date.parse(info.created);
-    if (Date.parse(created) < told && told < Date.parse(serverTime ?? state.last_ts)) return undefined;
+    if (hasSameCreation(this.#known, info) || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
     return `it was created again on ${info.created}, and has none of the last messages from ${takenAt}`;
   }
+}
+
+/** Whether the stream's creation time fits the record. Pure. */
+export function hasSameCreation({ created, serverTime, state }: StreamRecord, info: StreamInfo): boolean {
+  // After a restart, servers before 2.14 tell the time of an update. What the backup saw after that is this stream.
+  const told = Date.parse(info.created);
+  return info.created === created || (Date.parse(created) < told && told < Date.parse(serverTime ?? state.last_ts));
 }
 
 const rewritten = (stream: string, sequence: number): string =>

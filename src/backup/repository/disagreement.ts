@@ -33,7 +33,7 @@ export function sizeDisagrees(known: StreamRecord, stored: StoredMessages): bool
   const { added, info, live, through } = stored;
   if (known.through !== known.state.last_seq || through !== info.state.last_seq) return false;
   if (live.count !== info.state.messages) return false;
-  // After a checkpoint of a killed run, this run has read only a part of the new messages.
+  // After the checkpoint of an earlier run, this run has read only a part of the new messages.
   if (added.messages < live.above(known.through).count) return false;
   const most = known.state.bytes + added.bytes;
   const isNoneGone = info.state.messages === known.state.messages + added.messages;

@@ -1,4 +1,5 @@
 import type { Run } from "../../repository/runs/run.ts";
+import type { RunProgress } from "../../repository/runs/run-progress.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -12,6 +13,12 @@ const stepShare = 0.025;
 const leastMs = 2_000;
 /** Reading may run this many steps ahead of the checkpoint, so a killed run loses about 10 % at most. */
 const stepsAhead = 2;
+/** A run that has stored less than this leaves no checkpoint at its end. */
+const leastKeptBytes = 1024 * 1024;
+/** How long a cancelled run waits for its last checkpoint. The agent has 10 s to end. */
+const afterCancelMs = 4_000;
+
+type Named = Pick<StreamEntry, "account" | "stream">;
 
 /** Reports the bytes read from all streams, and the estimated total. */
 export type ReadListener = (done: number, total: number) => void;
@@ -24,13 +31,19 @@ export interface ProgressOptions extends Context {
   readonly giveWay?: (() => Promise<unknown>) | undefined;
 }
 
-/** Writes checkpoints of a run, so that the next run can resume if this one is killed. */
+/** Writes checkpoints while a run goes on and at its end, so that the next run can resume. */
 export class ProgressNotes {
   readonly #run: Run;
   readonly #entries: StreamEntry[] = [];
   readonly #parts = new Map<string, () => StreamRecord | undefined>();
   #expected = 0;
+  /** Stored since the last checkpoint, and in all. */
   #bytes = 0;
+  #total = 0;
+  #hasEnded = false;
+  readonly #storing = new Set<Promise<unknown>>();
+  readonly #signal: AbortSignal | undefined;
+  readonly #isConfirmed: () => boolean;
   #read = 0;
   readonly #onRead: ReadListener | undefined;
   readonly #giveWay: ProgressOptions["giveWay"];
@@ -39,7 +52,14 @@ export class ProgressNotes {
   readonly #clock: Clock;
   #written: number;
 
-  constructor(run: Run, { onRead, giveWay, noteEveryMs = leastMs, clock }: ProgressOptions) {
+  /** `isConfirmed`: whether the servers are still known to be those of the site. */
+  constructor(
+    run: Run,
+    { onRead, giveWay, noteEveryMs = leastMs, clock, signal }: ProgressOptions,
+    isConfirmed: () => boolean,
+  ) {
+    this.#signal = signal;
+    this.#isConfirmed = isConfirmed;
     this.#clock = clockOf({ clock });
     this.#written = this.#clock.monotonic();
     this.#run = run;
@@ -64,24 +84,51 @@ export class ProgressNotes {
     return Math.max(leastStep, this.#expected * stepShare);
   }
 
-  /** Registers a stream that is being stored. `part` returns the part stored so far. */
-  begin(stream: Pick<StreamEntry, "account" | "stream">, part: () => StreamRecord | undefined): void {
-    this.#parts.set(keyOf(stream), part);
+  /** The longest part of a stream that this run has stored. */
+  partOf(stream: Named): StreamRecord | undefined {
+    return this.#parts.get(keyOf(stream))?.();
   }
 
-  finish(entry: StreamEntry): void {
+  /** Registers an attempt to store a stream. `part` returns the part stored so far. */
+  begin(stream: Named, part: () => StreamRecord | undefined): void {
+    const earlier = this.partOf(stream);
+    this.#parts.set(keyOf(stream), () => {
+      const current = part();
+      return (current?.through ?? 0) >= (earlier?.through ?? 0) ? current : earlier;
+    });
+  }
+
+  /**
+   * The next run takes a finished entry unchecked. So a stream stays a part if this run has something to report about
+   * it, or may have read it from another site.
+   */
+  finish(entry: StreamEntry, hasFindings: boolean): void {
+    if (hasFindings || !this.#isConfirmed()) {
+      this.begin(entry, () => undefined);
+      return;
+    }
     this.#parts.delete(keyOf(entry));
     this.#entries.push(entry);
   }
 
+  get #progress(): RunProgress {
+    return { entries: [...this.#entries], parts: [...this.#parts.values()].flatMap((part) => part() ?? []) };
+  }
+
+  /** The last checkpoint waits for this segment, because it has been read already. The promise must not reject. */
+  storing(segment: Promise<unknown>): void {
+    this.#storing.add(segment);
+    void segment.then(() => this.#storing.delete(segment));
+  }
+
   stored(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes < this.#stepBytes || this.#writing || this.#clock.monotonic() - this.#written < this.#everyMs)
-      return;
+    this.#total += bytes;
+    const isDue = this.#bytes >= this.#stepBytes && this.#clock.monotonic() - this.#written >= this.#everyMs;
+    if (!isDue || this.#writing || this.#hasEnded) return;
     this.#bytes = 0;
-    const parts = [...this.#parts.values()].flatMap((part) => part() ?? []);
     this.#writing = this.#run
-      .note({ entries: [...this.#entries], parts })
+      .note(this.#progress)
       // If the store is failing, writing the messages ends the run.
       .catch(() => {})
       .finally(() => {
@@ -99,5 +146,14 @@ export class ProgressNotes {
   /** Resolves when nothing is being written. */
   async settled(): Promise<void> {
     await this.#writing;
+  }
+
+  /** Ends the run, with a last checkpoint of what it has not committed. Never rejects. */
+  async end(): Promise<void> {
+    this.#hasEnded = true;
+    const last = Promise.all(this.#storing).then(() => (this.#total < leastKeptBytes ? undefined : this.#progress));
+    const ended = new AbortController();
+    const ending = this.#run.end(last).finally(() => ended.abort());
+    await (this.#signal?.aborted ? this.#clock.sleep(afterCancelMs, ended.signal) : ending);
   }
 }

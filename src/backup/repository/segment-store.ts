@@ -12,7 +12,7 @@ export const smallSegmentBytes = 256 * 1024;
 /** How many segments may wait to be compressed and written. */
 const waitingAtMost = 4;
 
-type Progress = Pick<ProgressNotes, "read" | "stored" | "room">;
+type Progress = Pick<ProgressNotes, "read" | "storing" | "stored" | "room">;
 
 /** Cuts the messages of one stream into segments, and stores the new ones. */
 export class SegmentStore {
@@ -89,7 +89,7 @@ export class SegmentStore {
     this.#placed.push(undefined);
     this.#waiting.add(stored);
     // A failed write stays in the set, so that the next wait throws its error.
-    stored.then(
+    const settled = stored.then(
       (placed) => {
         this.#waiting.delete(stored);
         reuse(content);
@@ -98,5 +98,6 @@ export class SegmentStore {
       },
       () => {},
     );
+    this.#progress?.storing(settled);
   }
 }

@@ -4,7 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
-import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";
 import { exactState, readExactly, type SeenStream, undelivered } from "./live-messages.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
@@ -26,11 +26,12 @@ export type NewMessages =
   /** The server does not confirm the last backup, so the whole stream has to be read. */
   | { readonly kind: "unconfirmed" };
 
-/** Stores the messages that came since the last backup. */
+/** Stores the messages that came since the last backup. `spare`: further segments that are not stored again. */
 export async function storeNewMessages(
   context: StoreContext,
   first: SeenStream,
   known: StreamRecord,
+  spare?: readonly Segment[],
 ): Promise<NewMessages> {
   const other = otherStream(known, first.info);
   if (other !== undefined) return { kind: "diverged", reason: other };
@@ -39,7 +40,7 @@ export async function storeNewMessages(
     const live = exact?.live ?? (await survivors(context, first, known));
     const plan = continuationOf(known, live);
     const check = new ContinuityCheck(known, context.repository.hash);
-    const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan, check });
+    const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan, check, spare });
     const { sink, ...read } = await readStream(context, exact ?? first, { from: plan.from, known, openSink });
     const again = otherStream(known, read.info) ?? check.verdict(read.info);
     if (again !== undefined) return { kind: "diverged", reason: again };

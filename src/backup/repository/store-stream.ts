@@ -2,7 +2,6 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
-import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
@@ -15,7 +14,6 @@ import { compactSegments } from "./compact-segments.ts";
 import { type ComparedStream, compareWithBackup } from "./compare-with-backup.ts";
 import { readConsumerStates } from "./consumer-states.ts";
 import { findConsumersAhead, skippingText } from "./consumers-ahead.ts";
-import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
 import { comparedInFull, overdue } from "./due-slice.ts";
 import { expiredHistories, withoutExpired } from "./expired-history.ts";
@@ -25,6 +23,7 @@ import { judgeHistory } from "./judge-history.ts";
 import { judgeKeys } from "./judge-keys.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
+import { resumeAfter, resumeAnew } from "./resume-stream.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
 
@@ -173,7 +172,7 @@ export async function storeStream(
     compared: merged.differs ? overdue(compared) : compared,
     isSafety,
   };
-  context.progress.finish(entry);
+  context.progress.finish(entry, unexpected.length > 0);
   return { entry, how, unexpected, isHeld };
 }
 
@@ -203,10 +202,10 @@ interface CheckedBase {
   readonly isInDoubt: boolean;
 }
 
-/** Stores a stream that has no backup. A killed run may have stored a part of it. */
+/** Stores a stream that has no backup. An earlier run may have stored a part of it. */
 async function storeFirst(context: StoreContext, first: SeenStream): Promise<StoredChanges> {
-  const resumed = await resume(context, first, undefined);
-  if (resumed.kind === "stored") return { stored: resumed.stored, how: "continued" };
+  const resumed = await resumeAnew(context, first, undefined);
+  if (resumed) return { stored: resumed, how: "continued" };
   return { stored: await storeAllMessages(context, first, undefined), how: "whole" };
 }
 
@@ -217,35 +216,19 @@ async function storeChanges(
   { last, checked, isInDoubt }: CheckedBase,
 ): Promise<StoredChanges> {
   const see = (): Promise<SeenStream> => seeStream(context.session, first.info.config.name, context.now, context);
-  const storeAll = async (seen: SeenStream, verdict: CheckedBackup): Promise<StoredChanges> => ({
-    stored: await storeAllMessages(context, seen, last.record),
-    how: "whole",
-    checked: verdict,
-  });
+  const storeAll = async (seen: SeenStream, verdict: CheckedBackup): Promise<StoredChanges> => {
+    // After any other verdict, a part may share the faults of the last backup.
+    const resumed = verdict.kind === "diverged" ? await resumeAnew(context, seen, last.record) : undefined;
+    return { stored: resumed ?? (await storeAllMessages(context, seen, last.record)), how: "whole", checked: verdict };
+  };
   if (checked.kind !== "unread" && checked.kind !== "confirmed") return await storeAll(first, checked);
   const base = checked.kind === "confirmed" ? checked.record : last.record;
-  const resumed = await resume(context, first, base);
-  const result = resumed.kind === "unconfirmed" ? await storeNewMessages(context, first, base) : resumed;
+  // A part still names the segments that the check has replaced.
+  const resumed = base === last.record ? await resumeAfter(context, first, base) : undefined;
+  const result = resumed ?? (await storeNewMessages(context, first, base));
   if (result.kind !== "stored") return await storeAll(await see(), result);
   const { stored } = result;
   if (isInDoubt || !sizeDisagrees(last.record, stored)) return { stored, how: "continued", checked };
   const inFull = await checkBackup(context, last, { info: stored.info, isInDoubt: true });
   return await storeChanges(context, await see(), { last, checked: inFull, isInDoubt: true });
-}
-
-/** Resumes from the checkpoint of a killed run, if there is one after the last backup. */
-async function resume(
-  context: StoreContext,
-  first: SeenStream,
-  known: StreamRecord | undefined,
-): ReturnType<typeof storeNewMessages> {
-  const { config, created } = first.info;
-  const part = context.run.findPart(context.account, config.name);
-  if (part?.created !== created || part.through <= (known?.through ?? 0)) return { kind: "unconfirmed" };
-  // The killed run may have started a new branch without reporting it.
-  const end = known && (await unlessTooLarge(compareEnd(context, known, first.info)));
-  if (known && end === undefined) return { kind: "unconfirmed" };
-  if (end?.other !== undefined) return { kind: "diverged", reason: end.other };
-  const resumed = await storeNewMessages(context, first, part);
-  return resumed.kind === "stored" ? resumed : { kind: "unconfirmed" };
 }

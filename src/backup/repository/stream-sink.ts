@@ -4,7 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages, removesAcknowledged, storedBytes } from "../../jetstream/limit-of.ts";
 import { marked } from "../../repository/snapshots/keyed-hash.ts";
 import { firstRowAfter, rowsOf } from "../../repository/snapshots/segment-reader.ts";
-import type { MessageMark, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { bytesAbove } from "./bytes-above.ts";
 import type { Continuation, ContinuityCheck } from "./continue-stream.ts";
 import type { MessageSink } from "./read-messages.ts";
@@ -16,6 +16,8 @@ export interface SinkBase {
   readonly plan: Continuation;
   /** The last backup, whose segments are not stored again. */
   readonly known: StreamRecord | undefined;
+  /** Further segments that are not stored again. */
+  readonly spare?: readonly Segment[] | undefined;
   /** Set if the stream is expected to continue `known`. */
   readonly check?: ContinuityCheck | undefined;
 }
@@ -34,22 +36,26 @@ export class StreamSink implements MessageSink {
 
   constructor(context: StoreContext, info: StreamInfo, base: SinkBase) {
     const { account, progress, repository, run, session } = context;
-    const { known, plan } = base;
+    const { check, known, plan, spare = [] } = base;
+    const stream = info.config.name;
     this.#base = base;
     this.#info = info;
     this.#keptLive = known?.live.upTo(plan.keptThrough);
-    const staying = (known?.segments ?? []).filter(({ pack }) => !context.leaving?.packs.has(pack));
+    // A segment is named by its content, so those of a part can be used even if the part cannot be continued.
+    const parts = [run.findPart(account, stream), progress.partOf({ account, stream })];
+    const staying = [...parts.flatMap((part) => part?.segments ?? []), ...spare, ...(known?.segments ?? [])].filter(
+      (segment) => mayStay(context, segment),
+    );
     this.#store = new SegmentStore(isLasting(info, known) ? context.lasting : run.messages, repository.hash, {
       known: staying,
       progress,
     });
     this.writes = new UnfinishedWrites(info.config);
-    const stream = info.config.name;
-    // Checkpoints let the next run resume if this one is killed.
     progress.begin({ account, stream }, () => {
       const { segments, marks } = this.#store.placed;
       const through = segments.at(-1)?.last;
-      if (through === undefined) return undefined;
+      // The next run checks only the end of a part, so new messages must not follow old ones that are unconfirmed.
+      if (through === undefined || (check?.confirmed ?? 0) < plan.anchor) return undefined;
       return {
         account,
         stream,
@@ -60,7 +66,8 @@ export class StreamSink implements MessageSink {
         marks,
         serverVersion: session.api.serverVersion.text,
         consumers: [],
-        before: known?.before ?? [],
+        before: [],
+        serverTime: info.ts,
         state: { ...info.state, deleted: undefined, last_seq: through },
         segments: [...plan.kept, ...segments],
         live: this.taken.upTo(through),
@@ -110,6 +117,10 @@ export class StreamSink implements MessageSink {
     return { segments, marks: inOrder([...older, ...lastOf(this.#store.marks, live)]) };
   }
 }
+
+/** Whether a new record may name a segment that is stored already. */
+export const mayStay = ({ damaged, leaving }: StoreContext, { pack }: Segment): boolean =>
+  !damaged.has(pack) && !leaving?.packs.has(pack);
 
 /** Less than this is merged later, and so written again anyway. */
 const lastingBytes = 4 * 1024 * 1024;

@@ -3,21 +3,23 @@ import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
-import { isUnreadable, keyOf, latestEntries } from "../snapshots/latest-entries.ts";
+import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
 import { isInShard, randomPart, realShard, type Shard } from "../snapshots/shard.ts";
 import { hasOpenLoss, packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
-import {
-  decodeRecord,
-  encodeRecord,
-  packsOfRecord,
-  type Segment,
-  type StreamRecord,
-} from "../snapshots/stream-record.ts";
+import type { StreamRecord } from "../snapshots/stream-record.ts";
 import { isInFuture } from "../snapshots/times.ts";
-import { withoutWithdrawn } from "../store/deletions.ts";
-import { listOwn } from "../store/object-names.ts";
+import { readCheckpoints } from "./checkpoint.ts";
 import { endNote } from "./end-note.ts";
-import { isNoteFor, pendingMs, pendingName, pendingPrefix } from "./prune-notes.ts";
+import { pendingName } from "./prune-notes.ts";
+import { RunCheckpoints } from "./run-checkpoints.ts";
+import {
+  countOf,
+  newestProgress,
+  packsOfProgress,
+  packsOfStored,
+  progressWhere,
+  type RunProgress,
+} from "./run-progress.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
@@ -26,9 +28,9 @@ import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
 interface RunStart {
   readonly shard: Shard | undefined;
   readonly time: RunTime;
-  readonly working: string;
+  readonly checkpoints: RunCheckpoints;
   readonly known: ReadonlyMap<string, StreamEntry>;
-  readonly interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
+  readonly parts: ReadonlyMap<string, StreamRecord>;
   readonly packs: UsablePacks;
   readonly checkedFrom: string;
   readonly missing: ReadonlySet<string>;
@@ -42,12 +44,12 @@ export class Run implements AsyncDisposable {
   readonly #repository: Catalogue;
   /** The run knows only the streams of this shard, and its snapshot lists no others. */
   readonly shard: Shard | undefined;
-  /** The note that stops prunes from deleting packs stored during this run. It also holds the run's progress. */
-  #working: string;
+  /** The run's note stops prunes from deleting packs stored during this run. It also holds the run's progress. */
+  readonly #checkpoints: RunCheckpoints;
   readonly #known: ReadonlyMap<string, StreamEntry>;
-  readonly #interrupted: RunStart["interrupted"];
-  /** The note has progress that no snapshot has yet, so the next run needs it. */
-  #isResumable = false;
+  readonly #parts: RunStart["parts"];
+  #noting: Promise<void> | undefined;
+  #hasEnded = false;
   readonly messages: PieceWriter;
   /** Stores compacted messages. They get separate packs, because they are likely to outlive new messages. */
   readonly survivors: PieceWriter;
@@ -76,7 +78,7 @@ export class Run implements AsyncDisposable {
 
   private constructor(
     repository: Catalogue,
-    { shard, time, working, known, interrupted, packs, checkedFrom, missing }: RunStart,
+    { shard, time, checkpoints, known, parts, packs, checkedFrom, missing }: RunStart,
   ) {
     this.missing = missing;
     this.shard = shard;
@@ -84,9 +86,9 @@ export class Run implements AsyncDisposable {
     this.archived = new Set(
       [...packsOf({ streams: [...known.values()] })].filter((pack) => isArchived(packs.get(pack))),
     );
-    this.#interrupted = interrupted;
+    this.#parts = parts;
     this.packs = packs;
-    this.#working = working;
+    this.#checkpoints = checkpoints;
     this.#repository = repository;
     this.started = time.started;
     this.clockWarning = time.warning;
@@ -103,38 +105,34 @@ export class Run implements AsyncDisposable {
     await removeTruncatedObjects(repository, shard);
     const time = await chooseRunTime(repository, serverClock);
     const { started, storeTime } = time;
-    const working = pendingName(shard);
-    await repository.writeNote(working, { packs: [], since: storeTime.toISOString() });
-    const interrupted = await readProgress(repository, storeTime, shard);
-    const known = await latestEntries(repository, undefined, shard);
-    const latest = packsOf({ streams: [...known.values()] });
-    for (const entry of interrupted.entries) {
-      // A killed run with a wrong clock must not hide the backups that came after it.
-      if (isInFuture(entry.takenAt, started)) continue;
-      if ((known.get(keyOf(entry))?.takenAt ?? "") < entry.takenAt) known.set(keyOf(entry), entry);
-    }
-    const left = new Set([...packsOf({ streams: [...known.values()] }), ...interrupted.parts.flatMap(packsOfRecord)]);
+    const note = pendingName(shard);
+    await repository.writeNote(note, { packs: [], since: storeTime.toISOString() });
+    const ofOthers = await readCheckpoints(repository, storeTime, shard);
+    const committed = await latestEntries(repository, undefined, shard);
+    const latest = packsOf({ streams: [...committed.values()] });
+    // A killed run with a wrong clock must not hide the backups that came after it.
+    const found = ofOthers.map(({ progress }) =>
+      progressWhere(progress, (one) => isInShard(one, shard) && !isInFuture(one.takenAt, started)),
+    );
+    const left = new Set([...latest, ...found.flatMap((progress) => [...packsOfProgress(progress)])]);
     const checkedFrom = randomBytes(4).toString("hex");
     const packs = await usablePacks(repository, left, { now: storeTime, from: checkedFrom, latest });
     const isUsable = (pack: string): boolean => packs.has(pack);
+    const { entries, parts } = inheritedProgress(found, committed, packs);
+    const known = new Map([...committed, ...entries.map((entry) => [keyOf(entry), entry] as const)]);
     const usable = [...known].filter(
       ([, entry]) => hasOpenLoss(entry) || [entry.record.pack, ...entry.packs].every(isUsable),
     );
     const missing = [...packsOf({ streams: usable.map(([, entry]) => entry) })].filter((pack) => !isUsable(pack));
-    const parts = [...interrupted.parts]
-      .filter((part) => packsOfRecord(part).every(isUsable))
-      .sort((a, b) => a.through - b.through)
-      .map((part) => [keyOf(part), part] as const);
-    const { abandoned } = interrupted;
     return new Run(repository, {
       shard,
       time,
-      working,
+      checkpoints: new RunCheckpoints(repository, { shard, note, ofOthers, inherited: { entries, parts } }),
       packs,
       checkedFrom,
       missing: new Set(missing),
       known: new Map(usable),
-      interrupted: { parts: new Map(parts), abandoned },
+      parts: new Map(parts.map((part) => [keyOf(part), part])),
     });
   }
 
@@ -150,9 +148,9 @@ export class Run implements AsyncDisposable {
     return this.#known.get(keyOf({ account, stream }));
   }
 
-  /** Returns the part of a stream that an unfinished run has stored. */
+  /** Returns the part of a stream that another run has stored since the last backup. Only the server can confirm it. */
   findPart(account: string, stream: string): StreamRecord | undefined {
-    return this.#interrupted.parts.get(keyOf({ account, stream }));
+    return this.#parts.get(keyOf({ account, stream }));
   }
 
   /** A further writer of messages, whose packs it shares with no other. */
@@ -169,15 +167,14 @@ export class Run implements AsyncDisposable {
   }
 
   /** Makes the added pieces durable, and records a checkpoint. `progress` may list only pieces with a location. */
-  async note(progress: RunProgress): Promise<void> {
-    await this.#finishPacks();
-    const next = pendingName(this.shard);
-    const content = { packs: [], since: this.#since, ...encodeProgress(progress) };
-    await this.#repository.writeNote(next, content);
-    const last = this.#working;
-    this.#working = next;
-    this.#isResumable = true;
-    await endNote(this.#repository, last);
+  note(progress: RunProgress): Promise<void> {
+    this.#noting = this.#finishPacks().then(() => this.#checkpoints.write({ since: this.#since }, progress));
+    return this.#noting;
+  }
+
+  /** What the next run would continue from, if this one ended now. */
+  get kept(): RunProgress {
+    return this.#checkpoints.kept;
   }
 
   /** Publishes a snapshot with the current time. Throws the errors of `publish`. */
@@ -218,9 +215,7 @@ export class Run implements AsyncDisposable {
       await endNote(this.#repository, pending);
     }
     this.#publishedBytes = stored;
-    this.#isResumable = false;
-    // Best effort: a leftover note of a killed run only delays prunes.
-    for (const name of this.#interrupted.abandoned) await endNote(this.#repository, name).catch(() => {});
+    await this.#checkpoints.commit(snapshot.streams);
     return snapshot;
   }
 
@@ -230,11 +225,27 @@ export class Run implements AsyncDisposable {
     return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   }
 
-  /** Ends the run, whether or not it has committed. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#isResumable) return;
+  /**
+   * Ends the run, whether or not it has committed. What its snapshot lacks of `progress` is left to the next run. If the
+   * store fails, the last checkpoint stays instead.
+   */
+  async end(progress?: Promise<RunProgress | undefined>): Promise<void> {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    await this.#noting?.catch(() => {});
+    const rest = this.#checkpoints.uncommitted(await progress);
+    if (countOf(rest) > 0) {
+      const ended = new Date(Date.parse(this.#since) + systemClock.monotonic() - this.#began).toISOString();
+      await this.#finishPacks()
+        .then(() => this.#checkpoints.write({ ended }, rest))
+        .catch(() => {});
+    }
     // Best effort: a leftover note only delays prunes.
-    await endNote(this.#repository, this.#working).catch(() => {});
+    await this.#checkpoints.removeIfSpent().catch(() => {});
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.end();
   }
 
   /** Finds the usable ones among any packs. Throws the store's errors. */
@@ -256,54 +267,13 @@ export class Run implements AsyncDisposable {
   }
 }
 
-/** What a run has stored so far. If it is killed, the next run continues from there. */
-interface RunProgress {
-  /** Streams that are finished. */
-  readonly entries: readonly StreamEntry[];
-  /** Large streams that are being stored, as if they ended with the last stored message. */
-  readonly parts: readonly StreamRecord[];
-}
-
-interface StoredProgress {
-  readonly since?: string;
-  readonly entries?: readonly StreamEntry[];
-  readonly parts?: readonly string[];
-}
-
-const encodeProgress = ({ entries, parts }: RunProgress): StoredProgress => ({
-  entries,
-  parts: parts.map((part) => Buffer.from(encodeRecord(part)).toString("base64")),
-});
-
-/** A note of this age is abandoned: an active run writes notes more often. */
-const abandonedMs = 24 * 3_600_000;
-
-/** Reads the progress of all unfinished runs, both killed and active. */
-async function readProgress(
-  catalogue: Catalogue,
-  now: Date,
-  shard: Shard | undefined,
-): Promise<RunProgress & { /** Notes of killed runs. */ readonly abandoned: readonly string[] }> {
-  const entries: StreamEntry[] = [];
-  const parts: StreamRecord[] = [];
-  const abandoned: string[] = [];
-  for (const { name, modified } of withoutWithdrawn(await listOwn(catalogue.store, pendingPrefix))) {
-    if (!isNoteFor(name, shard)) continue;
-    try {
-      const stored = (await catalogue.readNote(name)) as StoredProgress;
-      // A note without `since` belongs to a run that is about to write its snapshot, so it is kept longer.
-      const lastsMs = stored.since ? abandonedMs : pendingMs;
-      if (Math.abs(now.getTime() - modified.getTime()) > lastsMs) abandoned.push(name);
-      for (const entry of stored.entries ?? []) if (isInShard(entry, shard)) entries.push(entry);
-      for (const part of stored.parts ?? []) {
-        // A checkpoint has no index pages.
-        const { listed, ...record } = decodeRecord(Buffer.from(part, "base64"));
-        if (isInShard(record, shard)) parts.push({ ...record, segments: listed as readonly Segment[] });
-      }
-    } catch (error) {
-      // That run has ended since, or its work is done again.
-      if (!isUnreadable(error)) throw error;
-    }
-  }
-  return { entries, parts, abandoned };
+/** The newest progress of each stream among that whose packs can be read, and are safe from prunes. Pure. */
+function inheritedProgress(
+  found: readonly RunProgress[],
+  committed: ReadonlyMap<string, StreamEntry>,
+  packs: UsablePacks,
+): RunProgress {
+  const isReadable = (pack: string): boolean => packs.has(pack) && !isArchived(packs.get(pack));
+  const whole = found.map((progress) => progressWhere(progress, (one) => packsOfStored(one).every(isReadable)));
+  return newestProgress(whole, [...committed.values()]);
 }

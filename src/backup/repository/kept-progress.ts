@@ -1,0 +1,44 @@
+import type { Run } from "../../repository/runs/run.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { countText, formatBytes } from "../../text/text.ts";
+import { type BackupSelection, isSelected } from "./account-streams.ts";
+
+type Named = Pick<StreamEntry, "account" | "stream">;
+
+/** What a failed run leaves to the next one. */
+export interface KeptProgress {
+  /** How many streams are stored completely, and are in no snapshot yet. */
+  readonly finished: number;
+  /** The streams that are stored in part. `bytes`: what the repository has beyond their last backups. */
+  readonly parts: readonly (Named & { readonly bytes: number })[];
+}
+
+/** Counts what is kept of the streams that a run has failed to back up. `backup`: its result, unless it threw. Pure. */
+export function keptProgress(
+  { kept, known }: Pick<Run, "kept" | "known">,
+  backup: { readonly snapshot: Pick<Snapshot, "unexpected"> } | undefined,
+  selection: BackupSelection,
+): KeptProgress | undefined {
+  const failed = new Set(backup?.snapshot.unexpected.filter(({ code }) => code === "failed").map(keyOf));
+  const hasFailed = ({ account, stream }: Named): boolean =>
+    isSelected({ account, stream }, selection) &&
+    (!backup || failed.has(keyOf({ account, stream })) || failed.has(keyOf({ account, stream: "*" })));
+  const parts = kept.parts.filter(hasFailed).map(({ account, stream, segments }) => {
+    const old = new Set(known.get(keyOf({ account, stream }))?.packs);
+    return { account, stream, bytes: segments.reduce((sum, one) => sum + (old.has(one.pack) ? 0 : one.length), 0) };
+  });
+  const finished = kept.entries.filter(hasFailed).length;
+  return finished + parts.length > 0 ? { finished, parts } : undefined;
+}
+
+/** One line for a log. Pure. */
+export function keptText({ finished, parts }: KeptProgress, nameOf: (stream: Named) => string = keyOf): string {
+  const [first] = parts;
+  const bytes = formatBytes(parts.reduce((sum, one) => sum + one.bytes, 0));
+  const kept = [
+    ...(first ? [`${bytes} of ${parts.length === 1 ? nameOf(first) : countText(parts.length, "stream")}`] : []),
+    ...(finished > 0 ? [countText(finished, "finished stream")] : []),
+  ];
+  return `kept for the next backup: ${kept.join(", and ")}`;
+}
