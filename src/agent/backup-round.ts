@@ -6,6 +6,7 @@ import {
   type FailedAccount,
   type RepositoryBackup,
 } from "../backup/repository/backup-to-repository.ts";
+import type { KeptProgress } from "../backup/repository/kept-progress.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
@@ -33,6 +34,7 @@ export interface BackupRound extends AgentContext, Pick<JobContext, "confirmSite
   readonly isUnderWay: (stream: string) => boolean;
   /** Set if streams are followed meanwhile. */
   readonly beside?: Beside | undefined;
+  readonly onKept?: ((kept: KeptProgress) => void) | undefined;
   /** Gets the covered streams and the confirmed servers of the accounts that answered, before any is backed up. */
   readonly onListed: (streams: ReadonlyMap<string, readonly string[]>, serverIds: readonly string[]) => Promise<void>;
 }
@@ -57,7 +59,7 @@ const atOnce = { named: 16, issued: 6 };
  * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(due: readonly AgentAccount[], round: BackupRound): Promise<RoundResult> {
-  const { repository, facts, targets, shard, tool, signal, clock, beside } = round;
+  const { repository, facts, targets, shard, tool, signal, clock, beside, onKept } = round;
   const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [...(round.site?.failed ?? [])];
   const obstacles = new Map<AgentAccount, readonly string[]>();
@@ -97,7 +99,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const { expectPurges, compareWithinMs } = targets;
-  const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs, confirmSite };
+  const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs, confirmSite, onKept };
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
     backupToRepository(repository, sessions, { ...usual, allowEmpty: round.site !== undefined, ...also });
   const fresh = large.filter((name) => !round.isUnderWay(name));

@@ -2,6 +2,7 @@ import { serverIdsOf } from "../backup/follow/confirmed-servers.ts";
 import type { Beside } from "../backup/follow/follower-options.ts";
 import { showSite } from "../backup/follow/site-watch.ts";
 import { backupToRepository, type RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
+import { type KeptProgress, keptText } from "../backup/repository/kept-progress.ts";
 import { repackWarnings } from "../backup/repository/repack-warnings.ts";
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import type { RelightError } from "../errors.ts";
@@ -82,7 +83,12 @@ export class Backups {
     await confirmSite();
     const { expectPurges, compareWithinMs } = targetsOf(this.#context);
     const options = { ...beside, tool, clock, shard: settings.shard, expectPurges, compareWithinMs, allowEmpty: true };
-    const backup = await backupToRepository(repository, source, { ...options, streams, confirmSite });
+    const backup = await backupToRepository(repository, source, {
+      ...options,
+      streams,
+      confirmSite,
+      onKept: this.#sayKept,
+    });
     view.outdate();
     await this.#say(backup, since, { isWhole: false });
   }
@@ -136,6 +142,7 @@ export class Backups {
       mayWait: (account) => this.#mayWait(account),
       isUnderWay: (stream) => this.#first.has(stream) || this.#following?.follower?.isUnderWay(stream) === true,
       beside,
+      onKept: this.#sayKept,
       onListed: async (listed, confirmed) => {
         await this.#following?.prepare(confirmed);
         if (!this.#isLeading()) return;
@@ -174,6 +181,8 @@ export class Backups {
       for (const stream of streams) this.#first.delete(stream);
     }
   }
+
+  readonly #sayKept = (kept: KeptProgress): void => this.#context.report("warning", keptText(kept), "");
 
   /** `since`: before the run, by `clock.monotonic()`. Only a run that `isWhole` can call the heartbeat. */
   async #say(backup: RepositoryBackup, since: number, { isWhole = true } = {}): Promise<boolean> {

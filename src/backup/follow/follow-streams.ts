@@ -33,7 +33,7 @@ export type ConnectedSite = SiteSource & Pick<KeptSessions, "sessions" | "reopen
 export interface FollowOptions
   extends Pick<
       RepositoryBackupOptions,
-      "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs"
+      "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs" | "onKept"
     >,
     Pick<FollowerOptions, "onEvent" | "onConfirmed">,
     EndlessContext {

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { FollowEvent } from "../../backup/follow/follower-options.ts";
 import type { BackupSelection } from "../../backup/repository/account-streams.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
+import { type KeptProgress, keptText } from "../../backup/repository/kept-progress.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -124,6 +125,10 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
       repack: flags.repack,
       onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
       onResult: (result) => onEvent({ result, name: shown.nameOf(result) }),
+      onKept: (kept) => {
+        progress.clear();
+        printKept(kept, shown.nameOf);
+      },
     });
     progress.clear();
     await warnOfSlips(flags, backup);
@@ -207,6 +212,7 @@ const following = (
           connect,
           onEvent,
           onSnapshot: (backup) => onEvent({ backup }),
+          onKept: printKept,
         });
       } catch (error) {
         if (!isRelightError(error, "SITE_CHANGED") || signal.aborted) throw error;
@@ -217,6 +223,9 @@ const following = (
   },
   renderer: followRenderer,
 });
+
+const printKept = (kept: KeptProgress, nameOf?: ShownAccounts["nameOf"]): void =>
+  printMessage(`relight: ${keptText(kept, nameOf)}\n`);
 
 interface OpenedAccounts {
   readonly source: SiteAccess | readonly Session[];
