@@ -120,7 +120,7 @@ const entries = {
   CONNECTION_LOST: {
     exit: ExitCode.unreachable,
     meaning: "The connection was lost during the operation.",
-    hint: "Run the command again. Nothing unproven was kept.",
+    hint: "Run the command again. Nothing unproven counts as a backup.",
   },
 
   // Streams

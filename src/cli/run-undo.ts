@@ -33,7 +33,7 @@ import type { CancelledStream, ListedAccidents, NextTry, UndoEvent, UndoneStream
 import type { SessionContext } from "./run-command.ts";
 
 export interface UndoFlags
-  extends Pick<RestoreFlags, "safetyDir" | "yes" | "dryRun" | "progress" | "json">,
+  extends Pick<RestoreFlags, "tail" | "safetyDir" | "yes" | "dryRun" | "progress" | "json">,
     OneStreamFlags {
   readonly at?: Date | undefined;
   readonly key?: readonly string[] | undefined;

@@ -69,7 +69,7 @@ function firstBackup({ before: [earlier], created }: StreamReader["record"], unt
 export function restoreWarnings(state: StreamState, reader: StreamReader): readonly string[] {
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
-  if (until === undefined && beforeLoss !== undefined) {
+  if (until === undefined && beforeLoss !== undefined && state.start === undefined) {
     const lost = `the stream had lost messages before this backup; ${Flag.ifExists} merge brings them back too, and the backup before that is ${Flag.at} ${beforeLoss}`;
     return [...momentWarnings(state, reader), lost];
   }

@@ -43,7 +43,7 @@ async function json(stage: UndoStage, ...words: string[]) {
   const summary = summaryOf(run) as unknown as Summary<"restore">;
   if (words[0] === "restore") new ShippedSchemas().check("stream-restore", summary);
   const tails = Object.fromEntries(summary.streams?.map(({ stream, plan }) => [stream, plan?.tail]) ?? []);
-  return { tails, left: summary.loss_report?.only_in_backup ?? [] };
+  return { tails, left: summary.loss_report?.only_in_backup ?? [], gaps: summary.loss_report?.in_no_backup };
 }
 
 async function backedUp(stage: UndoStage, config: object = {}): Promise<readonly string[]> {
@@ -70,7 +70,7 @@ for (const choices of stages) {
         plan,
         /sequence 51, .*"worker".*now: 10 messages.*about.*backup: 50 messages.*about.*event sourcing/s,
       );
-      const { left } = await json(stage, "restore", "latest", "S", "--tail");
+      const { left, gaps } = await json(stage, "restore", "latest", "S", "--tail");
       assert.deepEqual(
         left.map(({ reason, count, open }) => [reason, count, open]),
         [["history", 50, true]],
@@ -84,7 +84,8 @@ for (const choices of stages) {
         assert.equal((await offline(stage, ...words.split(" "))).code, 0);
       await json(stage, ...ownWords(left[0]?.copy_command));
       assert.deepEqual([await stage.stored("S_restored"), await losses(stage)], [stored, ["tail S"]]);
-      assert.deepEqual((await json(stage, ...ownWords(left[0]?.command))).left, []);
+      const rest = await json(stage, ...ownWords(left[0]?.command));
+      assert.deepEqual([rest.left, rest.gaps], [[], gaps]);
       assert.deepEqual(await stage.texts("S"), [...texts, ...newer]);
       assert.deepEqual([await work(stage.nc, "S", 0), await losses(stage)], [[], []]);
       await stage.expect(0, "backup", "--fail-until-released");
@@ -107,9 +108,13 @@ for (const choices of stages) {
       await sleep(250);
       await stage.expect(0, "backup");
       await remove(stage, "S");
-      await json(stage, "restore", "latest", "--tail", "--if-exists", "merge");
+      const { left } = await json(stage, "restore", "latest", "--tail", "--if-exists", "merge");
       assert.deepEqual([await stage.texts("S"), await work(stage.nc, "S", 2)], [last, last]);
-      await json(stage, "restore", "latest", "--lost", "--if-exists", "merge");
+      assert.deepEqual(
+        left.map(({ count }) => count),
+        [13, 50],
+      );
+      await json(stage, ...ownWords(left[0]?.command));
       assert.deepEqual(await stage.texts("S"), [...texts, ...newer, ...last]);
       assert.deepEqual([await work(stage.nc, "S", 0), await losses(stage)], [[], []]);
     });
@@ -186,7 +191,7 @@ describe("a restore with a start", () => {
     await purgeStream(stage.nc, "S");
     const newer = await stage.publish("S.usual", "new", 2);
     await stage.expect(16, "backup");
-    await json(stage, "restore", "latest", "S", "--tail", "--if-exists", "merge");
+    await json(stage, "undo", "S", "--tail");
     assert.deepEqual(
       [await work(stage.nc, "S", 12), await losses(stage)],
       [[...texts.slice(50), ...newer], ["tail S"]],
@@ -200,6 +205,7 @@ describe("a restore with a start", () => {
     await using stage = await start();
     await backedUp(stage, { max_age: 15e9 });
     await remove(stage, "S", "OTHER");
+    await stage.expect(16, "backup", "--allow-empty");
     const [history] = (await json(stage, "restore", "latest", "--tail")).left;
     if (!history) return test.skip("the messages had expired before this machine restored them");
     assert.deepEqual(await losses(stage), ["tail S"]);

@@ -1,6 +1,9 @@
 import type { Difference } from "../../repository/reports/differences.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
 import { onlyPublishes } from "../../repository/restores/restore-records.ts";
+import { tailText } from "../../repository/restores/restore-text.ts";
+import { tailOf } from "../../repository/restores/restored-tails.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { hasOpenLoss } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
@@ -70,7 +73,8 @@ export async function judgeHistory(
   // Under other sequences, a merge has the same messages with the same times. A reader must not join such backups.
   const keptSequences = onlyPublishes(restore) || restore.after.lastSequence === record.through;
   const lacksNone = onlyPublishes(restore) || record.live.difference(live).count === 0;
-  const reason = `it was restored on ${timeText(restore.at)}`;
+  const tail = beforeLosses.includes(entry.takenAt) && tailOf(context.restores.tails.get(keyOf(entry)), entry.takenAt);
+  const reason = tail ? tailText(tail) : `it was restored on ${timeText(restore.at)}`;
   const pinned = { isContinued: !hasOthers && keptSequences && lacksNone, reason, restoredAt: restore.at };
   return { notes: [], pinned, beforeLosses };
 }

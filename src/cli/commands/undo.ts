@@ -29,6 +29,7 @@ interface Flags extends RepositoryFlags {
   readonly at?: Date;
   readonly key?: readonly string[];
   readonly consumer?: string;
+  readonly tail?: boolean;
   readonly config?: string;
   readonly cancel?: boolean;
   readonly safetyDir?: string;
@@ -61,6 +62,7 @@ export function registerUndo(parent: Command): void {
       )
       .addOption(flagOption("at", "bring back what the stream had at this time; a KV bucket goes back to it"))
       .addOption(flagOption("key"))
+      .addOption(flagOption("tail").conflicts(["key", "consumer", "cancel"]))
       .addOption(
         flagOption("consumer").conflicts([
           "key",
@@ -103,13 +105,18 @@ export function registerUndo(parent: Command): void {
   );
 }
 
-function checkFlags(stream: string | undefined, { at, key, cancel, consumer }: Flags): void {
+function checkFlags(stream: string | undefined, { at, key, cancel, consumer, tail }: Flags): void {
   if (stream === undefined && consumer !== undefined) {
     throw new RelightError("USAGE", `${Flag.consumer} needs the name of a stream`, {
       hint: hintWith`See which consumers have lost their positions: ${suggested`relight undo`}`,
     });
   }
   if (stream === undefined && cancel) throw new RelightError("USAGE", `${Flag.cancel} needs the name of a stream`);
+  if (stream === undefined && tail) {
+    throw new RelightError("USAGE", `${Flag.tail} needs the name of a stream`, {
+      hint: hintWith`For all streams: ${suggested`relight restore latest --if-exists merge --tail`}`,
+    });
+  }
   if (stream === undefined && at) {
     throw new RelightError("USAGE", `${Flag.at} needs the name of a stream`, {
       hint: hintWith`For all streams: ${suggested`relight restore ${at.toISOString()} --if-exists merge`}`,

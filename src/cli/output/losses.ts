@@ -2,7 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { restoreText, tailText } from "../../repository/restores/restore-text.ts";
+import { historyCommand, restoreText, tailText } from "../../repository/restores/restore-text.ts";
 import { tailOf } from "../../repository/restores/restored-tails.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -59,6 +59,21 @@ export function printUndoCommands(
     printText(`To bring back what was lost, and keep what has come since:\n${commands.join("")}`);
 }
 
+function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
+  const groups = Map.groupBy(losses, ({ account, tails }) => `${account} ${tails?.[0]?.chosenAt}`);
+  const commands = Array.from(groups.values(), (own) => {
+    const { account, tails } = own[0] as UnreleasedLoss;
+    const { chosenAt } = tails?.[0] ?? {};
+    const command =
+      own.length > mostShown && !chosenAt
+        ? suggested`relight restore latest ${account}/* --lost --if-exists merge`
+        : historyCommand(own.map(keyOf), { chosenAt });
+    return suggest(hintWith`  ${command}\n`, connectionOf?.(account));
+  });
+  if (commands.length > 0)
+    printText(`A merge brings the history back, but pauses the stream meanwhile:\n${commands.join("")}`);
+}
+
 /** Reminds of losses that earlier backups have found. */
 export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
   const [first] = losses;
@@ -71,7 +86,11 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
     printText(`LOSS    ${keyOf(one)}${text}${times}\n`);
   }
   if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
-  printUndoCommands(losses, connectionOf);
+  const { tails = [], others = [] } = Object.groupBy(losses, (one) =>
+    one.tails?.length === one.backups.length ? "tails" : "others",
+  );
+  printUndoCommands(others, connectionOf);
+  printHistoryCommands(tails, connectionOf);
   const command = suggested`relight release ${keyOf(first)} --dry-run`;
   printText(
     suggest(hintWith`A loss is reported until you undo or release it. See what a release gives up:\n  ${command}\n`),

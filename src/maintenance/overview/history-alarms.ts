@@ -1,7 +1,7 @@
 import { Flag } from "../../hints/flag.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
+import { commandText, shellCommand } from "../../hints/shell-command.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
-import { tailText } from "../../repository/restores/restore-text.ts";
+import { historyCommand, tailText } from "../../repository/restores/restore-text.ts";
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -96,11 +96,9 @@ const hintOf = (key: string): string =>
 const orGiveUp = (command: string): string => `If nobody needs the history, end this alarm with \`${command}\`.`;
 
 function tailAlarm(tail: RestoredTail): Alarm {
-  const { at, chosenAt, expiresAt } = tail;
+  const { at, expiresAt } = tail;
   const key = keyOf(tail);
-  const merge = chosenAt
-    ? shellCommand`relight restore ${chosenAt} ${key} --if-exists merge`
-    : shellCommand`relight undo ${key}`;
+  const merge = commandText(historyCommand(key, tail));
   const expiry = expiresAt ? ` It ends by itself when max_age has passed, after ${timeText(expiresAt)}.` : "";
   const hint = `A merge pauses the stream, so bring the history back at a quiet hour, with \`${merge}\`. ${orGiveUp(shellCommand`relight release ${key}`)}${expiry}`;
   return { ...alarmOf(tail, { code: "tail", at, text: tailText(tail) }), hint };

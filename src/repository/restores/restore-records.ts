@@ -35,6 +35,8 @@ export interface ComparedBackup {
   readonly isPart?: true | undefined;
   /** That part, if a cut selected it. A queue no longer shows the part once its workers have finished those jobs. */
   readonly part?: RestoredPart | undefined;
+  /** The loss had happened by this time; RFC 3339. After a restore of a part, the stream no longer shows that. */
+  readonly lostBy?: string | undefined;
   /** Set if that part is all from a sequence on. */
   readonly tail?: TailOfBackup | undefined;
 }

@@ -1,3 +1,4 @@
+import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import { countText, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 import type { RestoredTail } from "./restored-tails.ts";
@@ -28,3 +29,9 @@ export function tailText({ missing, firstSequence, backups }: RestoredTail): str
   const backup = timeText(backups.at(-1) ?? "");
   return `it was restored from sequence ${groupDigits(firstSequence)} on, and ${amount} only in its backup of ${backup}`;
 }
+
+/** One merge brings back the history of all tails of a stream, unless a chosen point in time has given up what came later. Pure. */
+export const historyCommand = (
+  streams: string | readonly string[],
+  { chosenAt }: Pick<RestoredTail, "chosenAt">,
+): SuggestedCommand => suggested`relight restore ${chosenAt ?? "latest"} ${streams} --if-exists merge`;

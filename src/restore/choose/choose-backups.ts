@@ -13,7 +13,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { repositorySources } from "../../source/repository-source.ts";
-import { selectStreams } from "../../source/select-streams.ts";
+import { findStreams, selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
@@ -99,6 +99,7 @@ export const statesToMerge = (
  */
 export async function selectBackups(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
   const { purpose, snapshot, at, latestAt, streams, account } = request;
+  const withGone = isLatestMerge(request) || (await isEmptied(repository, request));
   let gone: readonly StreamEntry[] = [];
   const states = await selectStreams(repository, {
     snapshot,
@@ -106,7 +107,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
     latestAt,
     streams,
     account,
-    withGone: isLatestMerge(request),
+    withGone,
     withSafety: purpose !== "restore",
     onGone: (entries) => {
       gone = entries;
@@ -117,10 +118,19 @@ export async function selectBackups(repository: Repository, request: BackupReque
       hint: hintWith`For several streams: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
-  if (!isLatestMerge(request) || states.every(({ entry }) => entry.vanishedAt === null)) return { states, gone };
+  if (!withGone || states.every(({ entry }) => entry.vanishedAt === null)) return { states, gone };
   const isDeleted = ({ vanishedAt }: StreamEntry): boolean => vanishedAt !== null && streams.length === 0;
   const settled = await settleSubjects(repository, states, isDeleted);
   return { states: settled.states, gone: settled.superseded.map(({ entry }) => entry) };
+}
+
+/** Whether all streams of an account are wanted, and its last backup has found none, as on a server with a new disk. */
+async function isEmptied(repository: Repository, request: BackupRequest): Promise<boolean> {
+  const { purpose, snapshot, at, latestAt, streams, account } = request;
+  if (purpose !== "restore" || snapshot !== "latest" || at !== undefined || streams.length > 0) return false;
+  const all = await findStreams(repository, { snapshot, latestAt, streams, withGone: true, withSafety: false });
+  const own = all.filter(({ entry }) => entry.account === account);
+  return (own.length > 0 ? own : all).every(({ entry }) => entry.vanishedAt !== null);
 }
 
 const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>

@@ -149,6 +149,11 @@ export class Accidents {
     return [...own, ...(await reportedAccidents(search, last))].map((one) => withRestoredParts(one, search.restores));
   }
 
+  /** All restores of a stream onto these servers, oldest first. */
+  restoresOf(last: StreamEntry): readonly RestoreRecord[] {
+    return this.#search.restores.filter((one) => keyOf(one) === keyOf(last));
+  }
+
   /** Whether a restore has changed a stream after its last backup. */
   wasRestoredAfter(last: StreamEntry): boolean {
     return this.#search.since(last).length > 0;

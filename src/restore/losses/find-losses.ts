@@ -4,6 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -14,6 +15,7 @@ import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { Accidents } from "../choose/find-accidents.ts";
 import { lossBetween } from "../choose/loss-between.ts";
+import { notedOfLoss } from "../choose/restored-parts.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { RestoreLog } from "../job/restore-log.ts";
 import { LossTimes } from "./loss-times.ts";
@@ -66,9 +68,11 @@ export interface Loss {
   readonly states: readonly StreamState[];
   /** When a backup last saw the stream without the loss. An idle stream's backup is older than that. */
   readonly notBefore: string;
-  /** When a backup had seen the loss at the latest. Undefined: none has. */
+  /** When a backup or a restore had seen the loss at the latest. Undefined: none has. */
   readonly seenAt: string | undefined;
   readonly isPartlyRestored?: boolean | undefined;
+  /** An earlier restore has brought back this tail of the backup. */
+  readonly earlierTail?: TailOfBackup | undefined;
 }
 
 export interface LossSearch {
@@ -94,7 +98,20 @@ export async function findLosses(known: KnownBackups, search: LossSearch): Promi
       backup === last.takenAt || !read
         ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
         : await read.times.around(last, states[0]?.entry.takenAt ?? backup);
-    return { repository, backup, states, isPartlyRestored, ...seen, notBefore: newestTime([backup, seen.notBefore]) };
+    const { lostBy, earlierTail } = notedOfLoss(read?.accidents.restoresOf(last) ?? [], { states });
+    // Without a later backup, this one has the tail too if that is lost again.
+    const isLostAgain = backup === last.takenAt && !before;
+    const [seenAt] = [seen.seenAt ?? [], isLostAgain ? [] : (lostBy ?? [])].flat().sort();
+    const notBefore = newestTime([backup, seen.notBefore]);
+    return {
+      repository,
+      backup,
+      states,
+      isPartlyRestored,
+      seenAt,
+      notBefore,
+      earlierTail: isLostAgain ? undefined : earlierTail,
+    };
   });
   // A merge keeps all that a killed one has saved.
   if (losses[0]?.backup === last.takenAt || (last.isSafety && !isRebuilt)) return losses;

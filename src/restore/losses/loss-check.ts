@@ -90,8 +90,15 @@ export class LossCheck implements LossReview {
     });
     // The undo of a consumer brings no message back, so only a loss that it has come across is worth a report.
     const isNews = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
-    const compared = judged.flatMap((one) => this.#recordOf(one, sources, history?.tail));
-    return { report: isNews ? report : undefined, compared: newLoss ? [...compared, newLoss] : compared };
+    const compared = [
+      ...judged.flatMap((one) => this.#recordOf(one, sources, history?.tail)),
+      ...(newLoss ? [newLoss] : []),
+    ];
+    const lostBy = report.inNoBackup.length === 1 ? report.inNoBackup[0]?.until : this.#startedAt;
+    return {
+      report: isNews ? report : undefined,
+      compared: compared.map((one) => (one.isPart ? { ...one, lostBy } : one)),
+    };
   }
 
   async #judge(
@@ -118,7 +125,11 @@ export class LossCheck implements LossReview {
       const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || isBackupOf(loss, sources[0] as BackupSource));
       if (isOfTail && history?.count) return { ...loss, verdict, missing: history, isOfTail };
       const backups = repositorySources(loss.repository, loss.states);
-      const missing = await this.#count(this.#comparison(ended, backups, isRead, isAfterChosenEnd));
+      const comparison = this.#comparison(ended, backups, isRead, isAfterChosenEnd);
+      // A later backup has the tail that was restored earlier, and its own loss counts what is missing of that.
+      const ofHistory = !isRead && cases.length > 1 && loss.earlierTail;
+      const select = ofHistory ? { lastSequence: ofHistory.firstSequence - 1 } : comparison.select;
+      const missing = await this.#count({ ...comparison, select });
       await Promise.all(backups.map((one) => one.close()));
       return { ...loss, verdict, missing, isOfTail };
     });

@@ -3,6 +3,7 @@ import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
+import { historyCommand } from "../../repository/restores/restore-text.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { entryWord } from "../plan/keys-plan.ts";
@@ -24,6 +25,8 @@ export interface JudgedLoss {
   readonly verdict: LossVerdict;
   /** What the comparison with the server has found. */
   readonly missing?: Missing | undefined;
+  /** An earlier restore has brought back this tail of that backup. */
+  readonly earlierTail?: TailOfBackup | undefined;
   /** The restore has left out the oldest messages of that backup. */
   readonly isOfTail?: boolean | undefined;
 }
@@ -98,13 +101,13 @@ function lacking(facts: StreamFacts): Part[] {
       ? { ...part, reason: "damaged", count: facts.unreadable, unit: "message", command: null }
       : part;
   const parts = losses.flatMap((loss): Part | [] => {
-    const { backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail } = loss;
+    const { backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail, earlierTail } = loss;
     const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
     if (verdict === "given-up") return { reason: "later", backup, command };
     const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
     if (!missing || missing.count === 0) return [];
     const part: Part = { reason: "missing", ...missing, backup, isOpen, command };
-    return isOfTail ? asHistory(facts, asRead(part, isRead)) : asRead(part, isRead);
+    return asHistory(facts, asRead(part, isRead), isOfTail ? facts.tail : isRead ? undefined : earlierTail);
   });
   if (!leftInSource || leftInSource.count === 0) return parts;
   const backup = source.state?.entry.takenAt ?? null;
@@ -119,25 +122,19 @@ function lacking(facts: StreamFacts): Part[] {
         isOpen: facts.isHistoryOpen ?? false,
         command: restoreCommand(facts, backup, "merge"),
       }),
+      facts.tail,
     ),
   ];
 }
 
-/** An undo would also bring back what a chosen point in time has given up, so both commands name the backup. */
-function asHistory(facts: StreamFacts, part: Part): Part {
-  const { tail } = facts;
+function asHistory(facts: StreamFacts, part: Part, tail: TailOfBackup | undefined): Part {
   if (!tail) return part;
-  const [command, copyCommand] = ["merge", "side-by-side"].map((how) =>
-    restoreCommand(facts, part.backup ?? null, how),
+  const { source, typedName } = facts;
+  const [merge, copyCommand] = ["merge", "side-by-side"].map((how) =>
+    restoreCommand({ ...facts, source: { ...source, state: undefined } }, tail.chosenAt ?? part.backup ?? null, how),
   );
-  return {
-    ...part,
-    reason: "history",
-    command: command ?? null,
-    copyCommand,
-    expiresAt: tail.expiresAt,
-    site: facts.source.sites?.from,
-  };
+  const command = part.isOpen ? historyCommand(typedName, tail) : (merge ?? null);
+  return { ...part, reason: "history", command, copyCommand, expiresAt: tail.expiresAt, site: source.sites?.from };
 }
 
 /** `how`: the value of `--if-exists`. */

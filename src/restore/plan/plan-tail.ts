@@ -38,6 +38,7 @@ export function tailWarnings({ reason, name, skipping = [], restored, history }:
       history.messages > 0 &&
       restored.bytes >= noticeableBytes &&
       `consumer "${name}" is so far behind that the tail is most of the stream; if nobody uses it, name a start with ${Flag.after} in place of ${Flag.tail}`,
+    restored.messages === 0 && history.messages > 0 && "the start is after its last message, so no message is restored",
     skipping.length > 0 && `${skippers} may not have had all messages before the start, and will skip those`,
     history.messages > 0 &&
       "until the history is back, a consumer that wants all messages gets too few, so a tail does not suit event sourcing",
