@@ -1,5 +1,6 @@
+import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow } from "../../../test/support/check-plan.ts";
+import { checkPlan, type PlanRow, stepOf } from "../../../test/support/check-plan.ts";
 import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
 import { replicated, three, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 
@@ -63,4 +64,11 @@ const rows: readonly PlanRow[] = [
 
 describe("the plan that empties living servers", () => {
   for (const row of rows) it(row.story, () => checkPlan(row));
+
+  it("CP-70: calls a server empty only when it has no replica", () => {
+    const stopOf = (server: string): string =>
+      stepOf({ servers: [...three, "n4"], words: { drain: [server] }, streams: [whole()] }, `ask:stop:${server}`).why;
+    assert.match(stopOf("n3"), /^n3 still has replicas, so keep it running\. Once it is empty, stop it/);
+    assert.match(stopOf("n4"), /^n4 is empty: stop it/);
+  });
 });

@@ -74,12 +74,15 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
       verify: verifications.serverEmpty,
     });
     if (on.length > 0) steps.push(wait);
+    // This step is also shown while the steps before it are blocked, or not yet done.
+    const when =
+      on.length > 0 ? `${name} still has replicas, so keep it running. Once it is empty,` : `${name} is empty:`;
     const stop = makeStep({
       kind: "ask",
       id: `stop:${name}`,
       target,
       by: "operator",
-      why: `${name} is empty: stop it for good, then pass ${shellCommand`--gone ${name}`} to remove it from the meta group`,
+      why: `${when} stop it for good, then pass ${shellCommand`--gone ${name}`} to remove it from the meta group`,
       risk: "it must not come back under its name, nor with its old store directory",
       after: on.length > 0 ? [wait.id] : [...previous],
       verify: verifications.person,
