@@ -12,5 +12,6 @@ await runNamed("bench", import.meta.url, {
   repack: ["repack.ts", "what it costs that deleted messages leave a repository"],
   repository: ["repository.ts", "backups into repositories and their restores, beside the nats CLI"],
   shards: ["shards.ts", "what shards cost beside one process"],
+  tail: ["tail.ts", "how soon applications work again after a restore of a tail, beside the nats CLI and restic"],
   undo: ["undo.ts", "how long an undo holds publishers up"],
 });

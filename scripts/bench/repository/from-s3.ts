@@ -57,7 +57,7 @@ export const noDownload: BenchCase = {
 };
 
 /** The packs that the catalogue's key does not open, with their sizes. */
-async function messagePacks(s3: UnrulyS3): Promise<ReadonlyMap<string, number>> {
+export async function messagePacks(s3: UnrulyS3): Promise<ReadonlyMap<string, number>> {
   const { keyRing } = await Repository.open(s3Store(`s3://${s3.bucket}`, { endpoint: s3.endpoint }), { password });
   const packs = new Map<string, number>();
   for (const [name, { bytes }] of s3.objects) {
