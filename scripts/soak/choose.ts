@@ -9,6 +9,7 @@ await runNamed("soak", import.meta.url, {
   histories: ["histories.ts", "backs up random histories of streams, and restores every backup"],
   kills: ["kills.ts", "kills each kind of restore at every request, and lets a new host finish it"],
   month: ["month.ts", "runs the agent through ordinary days and accidents beside ten applications"],
+  move: ["move.ts", "moves a cluster to new servers in each way, and measures the pauses of its applications"],
   site: ["site.ts", "wipes a site of many accounts, and restores it with one command"],
   "three-servers": ["three-servers.ts", "plays failures of three servers, and follows only what Relight says"],
   "two-sites": ["two-sites.ts", "plays failovers, old hosts and rehearsals of two sites that share a repository"],
