@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { catalogue, isRelightError, RelightError } from "./errors.ts";
+import { asRelightError, catalogue, isRelightError, RelightError } from "./errors.ts";
 
 describe("the catalogue of errors", () => {
   it("has a meaning and a hint for every code, as whole sentences", () => {
@@ -16,6 +16,11 @@ describe("the catalogue of errors", () => {
     assert.equal(plain.hint, catalogue.STREAM_EXISTS.hint);
     assert.deepEqual(plain.context, {});
     assert.equal(new RelightError("STREAM_EXISTS", "it is there", { hint: "Rename it." }).hint, "Rename it.");
+  });
+
+  it("takes an aborted signal for a cancellation, and anything else that is unexpected for a bug", () => {
+    assert.equal(asRelightError(AbortSignal.abort().reason).code, "CANCELLED");
+    assert.equal(asRelightError(new TypeError("aborted")).code, "INTERNAL");
   });
 
   it("is told from other errors by its code", () => {

@@ -496,6 +496,10 @@ export class RelightError extends Error {
  */
 export function asRelightError(error: unknown): RelightError {
   if (error instanceof RelightError) return error;
+  // This is what a signal throws if it was aborted without a reason.
+  if (error instanceof Error && error.name === "AbortError") {
+    return new RelightError("CANCELLED", "Relight was stopped before it had finished", { cause: error });
+  }
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return new RelightError("INTERNAL", text, { cause: error });
 }
