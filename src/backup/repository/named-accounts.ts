@@ -87,10 +87,12 @@ export function missingStreams(
   const isThere = (name: string): boolean => present.some((one) => isNamed(one, name));
   return wanted
     .filter((name) => isOwn(name) && !isThere(streamMeant(name, present)))
-    .map((stream) => {
-      const message = `${where} stream "${stream}"${didYouMean(stream, present)}`;
-      const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream } });
-      return { account: accounts[0]?.account ?? "", stream, status: "failed", error };
+    .map((name) => {
+      const owner = accounts.find(({ account }) => name.startsWith(`${account}/`))?.account;
+      const stream = owner === undefined ? name : name.slice(owner.length + 1);
+      const message = `${where} stream "${name}"${didYouMean(name, present)}`;
+      const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream: name } });
+      return { account: owner ?? accounts[0]?.account ?? "", stream, status: "failed", error };
     });
 }
 
