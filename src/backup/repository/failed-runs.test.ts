@@ -8,6 +8,7 @@ import {
   mebibyte,
   mebibytesIn,
 } from "../../../test/support/interrupted-backups.ts";
+import { startRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { keptText } from "./kept-progress.ts";
 
@@ -30,4 +31,26 @@ it("RP-56: three failed backups in a row store a stream once, with other backups
   assertBelow(read, 31 - keptBytes / mebibyte, "read by the last run");
   assertBelow(await mebibytesIn(story), 34, "stored in all");
   assert.deepEqual(await checkpointsOf(story), []);
+});
+
+it("RP-56: a restore names the stream that was lost before its first backup had finished", async () => {
+  await using story = await RepositoryStory.start("2.15", { encrypted: false });
+  const { server } = story;
+  await server.fill("SMALL", 1);
+  await story.backUp();
+  await server.fill("LARGE", 16);
+  await interruptBackup(story, 4, "cancel");
+  const unsavedAfter = async (...words: readonly string[]): Promise<readonly string[]> => {
+    await server.session.api.deleteStream("SMALL");
+    const places = ["-r", server.path("repository"), "-s", server.server.url];
+    const { stdout } = await startRelight(server.directory, ["restore", "latest", ...words, ...places, "--json"]).ended;
+    const gaps: readonly { stream: string; has_no_backup?: boolean }[] = JSON.parse(
+      stdout.trim().split("\n").at(-1) ?? "",
+    ).loss_report.in_no_backup;
+    return gaps.filter((gap) => gap.has_no_backup).map(({ stream }) => stream);
+  };
+  assert.deepEqual(await unsavedAfter(), [], "the server still has the stream");
+  await server.session.api.deleteStream("LARGE");
+  assert.deepEqual(await unsavedAfter("SMALL"), []);
+  assert.deepEqual(await unsavedAfter(), ["LARGE"]);
 });

@@ -1,4 +1,4 @@
-import { isRelightError, type RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
 import type { ConnectedAs } from "../../jetstream/connected-as.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -29,6 +29,7 @@ import { openLossReports } from "./open-loss-reports.ts";
 import { planSteps } from "./plan-steps.ts";
 import { type PlannedPart, sizeStates } from "./shards/plan-parts.ts";
 import type { RestoreShard, ShardEnd } from "./shards/restore-shard.ts";
+import { unfinishedFirstBackups, unsavedReport } from "./unsaved-streams.ts";
 
 export interface AccountRequest extends RunRequest {
   readonly options: Omit<SourcesRequest, "sources">;
@@ -73,6 +74,7 @@ export async function restoreAccount(
   request: AccountRequest,
 ): Promise<RestoredAccount> {
   const { api } = session;
+  const begun = new Date();
   await using run = await joinRun(context, repository, request, {
     session,
     target: accountTarget(request.connected),
@@ -130,7 +132,8 @@ export async function restoreAccount(
   const end = await run.end(errorsOf(results));
   const report = lossReportOf(results);
   const gone = report ? facts.gone.map(({ stream }) => keyOf({ account, stream })) : [];
-  const lossReport = report && joinReports([report, ...(await openLossReports(repository, gone)).values()]);
+  const unsaved = report ? await unsavedReports(session, repository, request, account, begun) : [];
+  const lossReport = report && joinReports([report, ...(await openLossReports(repository, gone)).values(), ...unsaved]);
   return {
     results: await awaitWorkersOf(context, results),
     lost,
@@ -140,6 +143,22 @@ export async function restoreAccount(
     shard: end,
     lossReport,
   };
+}
+
+/** Whoever asks for all that the account had must hear of the lost streams that no backup has. One shard tells it. */
+async function unsavedReports(
+  { api }: Session,
+  repository: Repository,
+  { snapshot, streams, at, shard }: AccountRequest,
+  account: string,
+  begun: Date,
+): Promise<readonly LossReport[]> {
+  if (snapshot !== "latest" || at !== undefined || streams.length > 0 || shard?.index) return [];
+  const reports: LossReport[] = [];
+  for (const stream of await unfinishedFirstBackups(repository, account, begun)) {
+    if (!(await api.findStream(stream).catch(ignoring()))) reports.push(unsavedReport(stream, begun.toISOString()));
+  }
+  return reports;
 }
 
 function backupRequest(request: AccountRequest, { at, latestAt }: Times): BackupRequest {

@@ -15,6 +15,7 @@ import type { PlannedSite } from "./plan-site.ts";
 import type { PlannedStream } from "./site-plan.ts";
 import type { SiteRun, SiteStreamResult } from "./site-run.ts";
 import type { Tally } from "./tally.ts";
+import { unsavedReport } from "./unsaved-streams.ts";
 
 /** What a site's restore knows when it ends. The maps are by key. */
 export interface SiteLossFacts {
@@ -65,10 +66,6 @@ export function siteLossReport(facts: SiteLossFacts): LossReport {
   const accounts = new Map(planned.map(({ key, account }) => [key, account]));
   const placed = (key: string, report: LossReport): LossReport =>
     inAccount(report, accounts.get(key) ?? key.slice(0, key.lastIndexOf("/")));
-  const unsaved = (key: string): LossReport => {
-    const stream = key.slice(key.lastIndexOf("/") + 1);
-    return { ...emptyReport, inNoBackup: [{ stream, from: null, until: begun, messages: null, hasNoBackup: true }] };
-  };
   const reportOf = (one: SiteLossFacts["planned"][number]): LossReport => {
     const sent = reports.get(one.key);
     // A report that names what is missing says more than the comparison.
@@ -78,7 +75,7 @@ export function siteLossReport(facts: SiteLossFacts): LossReport {
   return joinReports([
     ...planned.map((one) => placed(one.key, reportOf(one))),
     ...Array.from(open, ([key, report]) => placed(key, report)),
-    ...neverBackedUp.map((key) => placed(key, unsaved(key))),
+    ...neverBackedUp.map((key) => placed(key, unsavedReport(key.slice(key.lastIndexOf("/") + 1), begun))),
   ]);
 }
 
