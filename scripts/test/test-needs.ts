@@ -19,6 +19,10 @@ function reachedFrom(file: string): ReadonlySet<string> {
   return reached;
 }
 
+/** Whether a file imports another one, through no more than so many steps. */
+export const importsWithin = (file: string, other: string, steps: number): boolean =>
+  steps > 0 && sourceOf(file).imports.some((one) => one === other || importsWithin(one, other, steps - 1));
+
 /** Whether a test file can start the command line. */
 export const startsRelight = (file: string): boolean => reachedFrom(file).has(startsCommands);
 

@@ -1,0 +1,42 @@
+/** The files whose mistakes lose data, or hide that it is lost. `npm run mutate` tests their tests. */
+export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
+  "deleting backups": [
+    "src/repository/retention/forget.ts",
+    "src/repository/retention/prune.ts",
+    "src/repository/retention/unreleased-losses.ts",
+  ],
+  "verifying a repository": ["src/repository/verify/verify-repository.ts"],
+  "ending a loss": [
+    "src/repository/restores/open-losses.ts",
+    "src/repository/restores/undone-by.ts",
+    "src/repository/restores/restored-tails.ts",
+  ],
+
+  "deleting or cutting a stream": [
+    "src/restore/swap/next-step.ts",
+    "src/restore/send/remove-half-made.ts",
+    "src/restore/create/decide-stream.ts",
+    "src/restore/merge/decide-merge.ts",
+    "src/source/tail/decide-start.ts",
+  ],
+  "verifying a restore or a drill": [
+    "src/restore/send/compare/compare-stream.ts",
+    "src/restore/send/compare/compare-consumers.ts",
+    "src/source/judge-stream.ts",
+    "src/drill/restore/compare-restored.ts",
+  ],
+
+  "giving up a replica": [
+    "src/cluster/plan/coverage.ts",
+    "src/cluster/state/merge-ledger.ts",
+    "src/cluster/change/plan-change.ts",
+  ],
+
+  "finding a loss": [
+    "src/backup/repository/store-stream.ts",
+    "src/backup/repository/judge-history.ts",
+    "src/backup/loss/compare-states.ts",
+    "src/restore/losses/judge-loss.ts",
+  ],
+  "calling a stream safe": ["src/maintenance/overview/overview.ts", "src/maintenance/overview/target-alarms.ts"],
+};
