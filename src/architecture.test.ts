@@ -227,6 +227,16 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
           .map((line) => `${file}: ${line.trim()}`),
       );
 
+  it("reads the marks of restores only through holderOf", () => {
+    const readers = linesWith(/\b(?:asideStage|creationMark|restoreLeftover)\(/).map((line) => line.split(":")[0]);
+    // The other two define them.
+    assert.deepEqual([...new Set(readers)].sort(), [
+      "jetstream/aside.ts",
+      "jetstream/holder.ts",
+      "jetstream/restore-leftovers.ts",
+    ]);
+  });
+
   it("ST-15: lets only retention, a person's commands and the removal of half-written objects delete backups", () => {
     const users = new Set(linesWith(/\.deleting\b/).map((line) => line.split(":")[0]));
     assert.deepEqual([...users].sort(), [

@@ -11,7 +11,7 @@
 
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
-import { globSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -77,7 +77,20 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal
 /** Logs are often cut in the middle, so the end repeats each failure. */
 const failures: string[] = [];
 
+/** The seconds of each file, while others ran beside it. */
+const times = new Map<string, number>();
+
+function recordTimes(): void {
+  const slowest = [...times].sort(([, a], [, b]) => b - a);
+  const lines = slowest.map(([path, seconds]) => `${seconds.toFixed(0).padStart(6)} s  ${path}`);
+  const file = join("build", `test-times-${tier}.txt`);
+  mkdirSync("build", { recursive: true });
+  writeFileSync(file, `${lines.join("\n")}\n`);
+  console.log(`The slowest files, of those in ${file}:\n${lines.slice(0, 10).join("\n")}`);
+}
+
 function finish(): never {
+  if (isWholeTier && times.size > 0) recordTimes();
   if (words.length === 0 || count.flaky > 0) for (const failure of failures) console.log(failure);
   if (!interrupted.signal.aborted) finished?.forget();
   else if (finished) console.log("Stopped. The same command goes on from here, while the code stays the same.");
@@ -110,6 +123,7 @@ function report({ file, seconds, passed, skipped, failed, output, flaky }: Tried
   count.skipped += skipped.length;
   const facts = [`${passed.length} passed`, ...(failed.length > 0 ? [`${failed.length} failed`] : [])];
   const path = relative(root, file).replaceAll("\\", "/");
+  times.set(path, (times.get(path) ?? 0) + seconds);
   console.log(`${failed.length > 0 ? "FAILED" : "ok    "} ${path}: ${facts.join(", ")} (${seconds.toFixed(1)} s)`);
   if (words.length > 0) for (const name of passed) console.log(`         ${name}`);
   for (const { name, reason } of flaky) console.log(indent(`flaky: ${name}\n${indent(reason)}`));

@@ -1,6 +1,6 @@
-import type { StreamInfo } from "./api-types.ts";
+import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { type AsideStage, asideStage, creationMark } from "./aside.ts";
-import { restoreLeftover } from "./restore-leftovers.ts";
+import { type RestoreLeftover, restoreLeftover, stemOf } from "./restore-leftovers.ts";
 
 export type HolderKind =
   /** The name is free. */
@@ -29,6 +29,8 @@ export interface Holder {
   readonly stage?: AsideStage | undefined;
   /** Tells which restore is creating it. */
   readonly mark?: string | undefined;
+  /** Set if it is `incomplete` or `temporary`. */
+  readonly leftover?: RestoreLeftover | undefined;
   /** No publisher and no origin can have reached it, so it has nothing that a backup lacks. */
   readonly hasOnlyBackup: boolean;
 }
@@ -39,7 +41,7 @@ export function holderOf(seen: Pick<StreamInfo, "config"> | "silent" | "stub" | 
   const { config } = seen;
   const [stage, mark, leftover] = [asideStage(config), creationMark(config), restoreLeftover(config)];
   const marks = { stage, mark, hasOnlyBackup: stage === "restored" && !config.sources?.length };
-  if (leftover) return { ...marks, kind: leftover.kind === "origin" ? "temporary" : "incomplete" };
+  if (leftover) return { ...marks, leftover, kind: leftover.kind === "origin" ? "temporary" : "incomplete" };
   if (mark !== undefined) return { ...marks, kind: "creating" };
   return { ...marks, kind: stage === "restored" ? "closed" : (stage ?? "open") };
 }
@@ -49,3 +51,15 @@ export const isUnfilled = ({ kind }: Holder): boolean => kind === "incomplete" |
 
 /** Whether a restore has made the stream, and has not handed it over to its publishers. Pure. */
 export const isUnopened = (holder: Holder): boolean => holder.stage === "restored" || isUnfilled(holder);
+
+type Configured = readonly { readonly config: StreamConfig }[];
+
+/** Cache: each list is searched once, and not for each of thousands of streams. */
+const leftovers = new WeakMap<Configured, readonly RestoreLeftover[]>();
+
+/** Returns the leftovers that belong to one stream. The list must not change afterwards. */
+export function leftoversOf(streams: Configured, stream: string): readonly RestoreLeftover[] {
+  const all = leftovers.get(streams) ?? streams.flatMap((one) => holderOf(one).leftover ?? []);
+  leftovers.set(streams, all);
+  return all.filter(({ of, kind }) => of === (kind === "origin" ? stemOf(stream) : stream));
+}

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { interimNames, leftoversOf, leftoverText, restoreLeftover } from "./restore-leftovers.ts";
+import { leftoversOf } from "./holder.ts";
+import { interimNames, leftoverText, restoreLeftover } from "./restore-leftovers.ts";
 
 const id = "d9CFA4WvEZKRWLzdJcP0Ki";
 const origin = { name: interimNames.origin("ORDERS", id), subjects: [interimNames.originSubject(id)] };

@@ -18,7 +18,7 @@ export const interimNames = {
 } as const;
 
 /** The part of a stream's name that fits into that of a temporary stream: it names a directory, of up to 255 bytes. */
-function stemOf(stream: string): string {
+export function stemOf(stream: string): string {
   const { read } = new TextEncoder().encodeInto(stream, new Uint8Array(224));
   return stream.slice(0, read).replaceAll("\0", "_");
 }
@@ -57,18 +57,6 @@ export function originOf(name: string): { readonly stream: string; readonly id: 
 /** A temporary stream holds nothing of its own, so backups leave it out. Otherwise its end would be a loss. Pure. */
 export const isTemporary = ({ stream }: { readonly stream: string }): boolean =>
   originOf(stream) !== undefined || stream.endsWith(receiptsEnd);
-
-type Configured = readonly { readonly config: StreamConfig }[];
-
-/** Cache: each list is searched once, and not for each of thousands of streams. */
-const leftovers = new WeakMap<Configured, readonly RestoreLeftover[]>();
-
-/** Returns the leftovers that belong to one stream. The list must not change afterwards. */
-export function leftoversOf(streams: Configured, stream: string): readonly RestoreLeftover[] {
-  const all = leftovers.get(streams) ?? streams.flatMap(({ config }) => restoreLeftover(config) ?? []);
-  leftovers.set(streams, all);
-  return all.filter(({ of, kind }) => of === (kind === "origin" ? stemOf(stream) : stream));
-}
 
 /** Describes a leftover and gives the command that removes it. */
 export function leftoverText({ name, of, kind }: RestoreLeftover): string {

@@ -1,10 +1,10 @@
 import { ignoring } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
-import { asideStage } from "./aside.ts";
 import { isHeld } from "./held-consumer.ts";
+import { holderOf } from "./holder.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
-import { leftoverText, restoreLeftover } from "./restore-leftovers.ts";
+import { leftoverText } from "./restore-leftovers.ts";
 import { isLocked } from "./stream-lock.ts";
 import { onRefusedPublish } from "./wire/wire.ts";
 
@@ -24,7 +24,8 @@ export interface UnfinishedRestore {
 export type Unfinished = UnfinishedRestore | (Omit<UnfinishedRestore, "kind"> & { readonly kind: "held" });
 
 function markOf(config: StreamConfig): Omit<UnfinishedRestore, "run"> | undefined {
-  return asideStage(config) ? { name: config.name, of: config.name, kind: "blocked" } : restoreLeftover(config);
+  const { stage, leftover } = holderOf({ config });
+  return stage ? { name: config.name, of: config.name, kind: "blocked" } : leftover;
 }
 
 /**

@@ -25,7 +25,7 @@ const whenKeys = {
 
 /** The settings of all kinds of store. `storeSettingsOf` reads their values, so they need no types. */
 function storeKeys(isCopy: boolean): object {
-  const kinds: Readonly<Record<string, Kind<string>>> = { url: of.webAddress, file: of.path };
+  const kinds: Readonly<Record<string, Kind<string>>> = { url: of.endpoint, file: of.path };
   const entries = storeOptions.flatMap(({ words, value, key }) =>
     key && (isCopy || !key.onlyForCopies)
       ? [[words.join(" "), optional(kinds[value] ?? of.text, key.example, key.about)]]

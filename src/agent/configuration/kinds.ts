@@ -9,6 +9,8 @@ export interface Kind<Value> {
   readonly schema: Readonly<Record<string, unknown>>;
   /** Of a section. */
   readonly keys?: Keys;
+  /** The value is a secret, or can hold one. `setup` keeps it out of a ConfigMap. */
+  readonly isSecret?: boolean | undefined;
   /** Undefined where the value is wrong, which the text then knows. */
   read(node: unknown, text: ConfigurationText): Value | undefined;
 }
@@ -42,8 +44,9 @@ export const usual = <Value>(kind: Kind<Value>, example: string, about: string):
 
 interface ScalarOptions {
   readonly variables?: Variables;
-  /** No fault quotes the value. */
-  readonly secret?: boolean;
+  readonly isSecret?: boolean;
+  /** No fault quotes the value, because a wrong one may hold a secret. Default: `isSecret`. */
+  readonly isUnquoted?: boolean;
 }
 
 const longestValue = 16_384;
@@ -55,16 +58,17 @@ export function scalar<Value>(
   wanted: string,
   schema: Kind<Value>["schema"],
   parse: (typed: string, text: ConfigurationText, node: unknown) => Value | undefined,
-  { variables = "all", secret = false }: ScalarOptions = {},
+  { variables = "all", isSecret = false, isUnquoted = isSecret }: ScalarOptions = {},
 ): Kind<Value> {
   return {
     schema: schema.type === "string" && !schema.pattern ? schema : { anyOf: [schema, withVariable] },
+    isSecret,
     read(node, text) {
       const one = text.follow(node);
       const written = writtenIn(one);
       if (written === undefined) return text.wrong(one, `this has to be ${wanted}`);
       if (written.length > longestValue) return text.wrong(one, `this value has more than ${longestValue} characters`);
-      const shown = secret ? (/^\$\{?[A-Z_\d]+\}?$/.exec(written)?.[0] ?? "this") : `"${written}"`;
+      const shown = isUnquoted ? (/^\$\{?[A-Z_\d]+\}?$/.exec(written)?.[0] ?? "this") : `"${written}"`;
       let [typed, fault] = [written, `${shown} is not ${wanted}`];
       try {
         typed = expandVariables(written, variables);
@@ -94,6 +98,7 @@ export function switchOf(typed: string): boolean | undefined {
 export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
   return {
     schema: { anyOf: [kind.schema, { type: "array", items: kind.schema }] },
+    isSecret: kind.isSecret,
     read(node, text) {
       const one = text.follow(node);
       const items: readonly unknown[] = isSeq(one) ? one.items : [one];
@@ -102,6 +107,10 @@ export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
     },
   };
 }
+
+/** The names of the keys whose values are secret, at any depth. */
+export const secretNames = (keys: Keys): readonly string[] =>
+  Object.entries(keys).flatMap(([name, { kind }]) => (kind.isSecret ? [name] : secretNames(kind.keys ?? {})));
 
 const twice = "this key stands here twice";
 
@@ -116,6 +125,7 @@ interface NameRule {
 export function named<Value>(example: string, kind: Kind<Value>, rule?: NameRule): Kind<ReadonlyMap<string, Value>> {
   return {
     keys: { [example]: optional(kind, "", "") },
+    isSecret: kind.isSecret,
     schema: {
       type: "object",
       ...(rule && { propertyNames: { pattern: rule.pattern } }),

@@ -43,6 +43,7 @@ const withCredentials = section({
 /** An address, which may hold `user:password@`, or keys with an address and its credentials. */
 export const receiver: Kind<Receiver> = {
   schema: { anyOf: [webAddress.schema, { ...withCredentials.schema, type: "object" }] },
+  isSecret: true,
   read(node, text) {
     const given: Partial<ReturnType<typeof withCredentials.read>> = isMap(text.follow(node))
       ? withCredentials.read(node, text)

@@ -103,17 +103,26 @@ export const timeZone = scalar("a time zone such as Europe/Berlin", { type: "str
   }
 });
 
-/** A value that no error may show. */
+/** A value that no error and no ConfigMap may show. */
 export const secretText = (wanted: string, parse = (given: string): string | undefined => given): Kind<string> =>
-  scalar(wanted, { type: "string" }, parse, { secret: true });
+  scalar(wanted, { type: "string" }, parse, { isSecret: true });
 
+const isWebAddress = (address: string): boolean => /^https?:$/.test(URL.parse(address)?.protocol ?? "");
+
+/** Of a receiver. Its path is often the secret that lets a caller in. */
 export const webAddress = secretText("an address such as https://example.com/hook", (address) =>
-  /^https?:$/.test(URL.parse(address)?.protocol ?? "") ? address : undefined,
+  isWebAddress(address) ? address : undefined,
 );
 
+/** Of a store. It is no secret. */
+export const endpoint: Kind<string> = { ...webAddress, isSecret: false };
+
 /** An address that others get to see. */
-export const link = secretText("an address without a password, such as https://relight.example.com", (address) =>
-  /^https?:$/.test(URL.parse(address)?.protocol ?? "") && !hasUserInfo(address) ? address : undefined,
+export const link = scalar(
+  "an address without a password, such as https://relight.example.com",
+  { type: "string" },
+  (address) => (isWebAddress(address) && !hasUserInfo(address) ? address : undefined),
+  { isUnquoted: true },
 );
 
 /** Of a repository. Logs, alarms and reports show it. */

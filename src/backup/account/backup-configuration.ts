@@ -6,7 +6,8 @@ import { configFileName, formatConfigEntry } from "../../formats/directory/confi
 import { Flag } from "../../hints/flag.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf } from "../../jetstream/holder.ts";
+import { leftoverText } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { encodeArchive } from "../../source/encode-archive.ts";
@@ -136,7 +137,7 @@ async function backupOne(
     const entry = { type: "consumer", stream, consumer: consumer.name, config: consumer.config } as const;
     await writeDurably(path, formatConfigEntry(entry, now));
   }
-  const left = restoreLeftover(info.config);
+  const left = holderOf(info).leftover;
   if (left) notes.push(leftoverText(left));
   notes.push(...missingConsumers(silent));
   if (options.data) {

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
@@ -97,7 +97,7 @@ export class EarlyTails {
   /** `waiting`: all streams that have no chain. A tail that has ended is not opened again. */
   update(session: Session, waiting: readonly StreamInfo[], most: number): void {
     const wanted = waiting.filter(
-      (info) => overwritesMessages(info.config) && !asideStage(info.config) && allowsTail(session, info),
+      (info) => overwritesMessages(info.config) && !holderOf(info).stage && allowsTail(session, info),
     );
     const created = new Map(wanted.map((info) => [info.config.name, info.created]));
     for (const [name, early] of this.#tails) if (created.get(name) !== early.created) this.take(name)?.close();

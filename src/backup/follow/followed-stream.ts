@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import { asRelightError, ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ChainEnd, Change } from "../../repository/log/change.ts";
@@ -286,7 +286,7 @@ export class FollowedStream {
     const wentBack = Number(info.config.num_replicas) > 1 ? undefined : true;
     if (info.state.last_seq < read)
       throw ended(`it went back from sequence ${read} to ${info.state.last_seq}`, { wentBack });
-    if (asideStage(info.config)) throw ended("a restore is changing it");
+    if (holderOf(info).stage) throw ended("a restore is changing it");
     this.#noteAnswerer(session, info);
   }
 

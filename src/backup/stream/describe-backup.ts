@@ -2,14 +2,9 @@ import { formatBackupJson } from "../../formats/directory/backup-json.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import {
-  anyOriginSubject,
-  interimNames,
-  leftoverText,
-  originOf,
-  restoreLeftover,
-} from "../../jetstream/restore-leftovers.ts";
+import { anyOriginSubject, interimNames, leftoverText, originOf } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
 import { buildManifest } from "./build-manifest.ts";
@@ -49,7 +44,7 @@ export function describeBackup(session: Session, options: DescribeOptions): Back
   const movements = streamMovements(first, after);
   const backupJson = formatBackupJson({ config: withoutAside(received.config), state: received.state });
   const manifest = buildManifest({ ...options, ...taken, session, movements, notes, backupJson });
-  const halfMade = restoreLeftover(first.config)?.kind === "half-made";
+  const halfMade = holderOf(first).leftover?.kind === "half-made";
   return { backupJson, manifest, movements, notes, halfMade };
 }
 
@@ -60,7 +55,7 @@ export function restoreOrigins(api: JetStreamApi): Promise<readonly string[]> {
 
 /** Notes about leftovers of a killed restore. */
 function restoreNotes(config: StreamConfig, names: readonly string[]): readonly string[] {
-  const itself = restoreLeftover(config);
+  const itself = holderOf({ config }).leftover;
   const origins = names.flatMap((name) => {
     const isOwn = name === interimNames.origin(config.name, originOf(name)?.id ?? "");
     return isOwn ? [{ name, of: config.name, kind: "origin" } as const] : [];

@@ -4,6 +4,9 @@ import { userInfo } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { isSea } from "node:sea";
 import { parse, stringify } from "yaml";
+import { plainly } from "../../agent/configuration/configuration-text.ts";
+import { keys } from "../../agent/configuration/keys.ts";
+import { secretNames } from "../../agent/configuration/kinds.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { loadContext } from "../../jetstream/connection/nats-context.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
@@ -157,15 +160,15 @@ const fileKeys = [
   "system creds",
   "sign in",
 ];
-const secretKeys = ["password", "token", "slack", "alertmanager", "webhook", "heartbeat"];
 
 /** The chart's values for an agent's file. Files and secrets move into two Secrets, because a ConfigMap is not secret. */
 export function valuesText(configuration: string, directory = "."): string {
   const [files, variables, more]: [string[], string[], string[]] = [[], [], []];
+  const secrets = new Set(secretNames(keys).map(plainly));
   const inPod = (key: unknown, value: unknown): unknown => {
     const name = String(key).replace(" ", "-");
-    if (secretKeys.includes(name) || (name === "server" && String(value).includes("@"))) {
-      variables.push(`SECRET_${name.toUpperCase()}`);
+    if (secrets.has(plainly(String(key))) || (name === "server" && String(value).includes("@"))) {
+      variables.push(`SECRET_${name.toUpperCase().replace(/\W/g, "_")}`);
       return `$${variables.at(-1)}`;
     }
     // The chart sets its own.

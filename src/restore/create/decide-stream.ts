@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { type Holder, holderOf, isUnfilled } from "../../jetstream/holder.ts";
-import { leftoversOf, leftoverText } from "../../jetstream/restore-leftovers.ts";
+import { type Holder, holderOf, isUnfilled, leftoversOf } from "../../jetstream/holder.ts";
+import { leftoverText } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Verdict } from "../../source/judge-stream.ts";
 import type { Choices } from "../plan/choices.ts";

@@ -8,7 +8,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { type Holder, holderOf, isUnfilled } from "../../jetstream/holder.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { leftoverText } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
@@ -104,7 +104,7 @@ export async function readMerge(
   const stream = order.config.name;
   const info = await findLed(session, stream, options);
   const holder = holderOf(info);
-  const leftover = info && restoreLeftover(info.config);
+  const { leftover } = holder;
   if (leftover && holder.stage !== "restored" && !unfinished) {
     throw new RelightError("RESTORE_REFUSED", leftoverText(leftover), {
       hint: `Pass ${Flag.ifExists} replace, once no restore runs.`,

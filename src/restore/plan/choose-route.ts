@@ -1,6 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
@@ -49,7 +49,7 @@ export function chooseRoute(
     // The name of the stream is part of every checksum.
     if (facts.inside && facts.inside.name !== config.name) return "as-v1";
     // The safety backup of a blocked stream has other subjects inside, which a restart would bring back.
-    if (facts.inside && asideStage(facts.inside.config)) return "as-v1";
+    if (facts.inside && holderOf(facts.inside).stage) return "as-v1";
     // 2.9 reads neither tombstones nor `index.db`, so deleted messages would come back.
     if (!rules.readsDeletes && (facts.resurrects > 0 || facts.lastSequenceBefore210 < facts.streamLastSequence))
       return "as-v1";

@@ -3,7 +3,7 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
@@ -73,8 +73,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   // For side-by-side, the plan already has a free name. A name requested with --as may be taken.
   const ifExists = options.ifExists === "side-by-side" ? "fail" : options.ifExists;
   const outcome = exists || ifExists === "merge" ? ifExists : "create";
-  const halfMade =
-    existing && (restoreLeftover(existing.config) ?? target.halfMade?.find(({ name }) => name === stream));
+  const halfMade = existing && (holderOf(existing).leftover ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {
     source,
     target,

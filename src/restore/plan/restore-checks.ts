@@ -1,8 +1,8 @@
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
-import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf, isUnfilled, leftoversOf } from "../../jetstream/holder.ts";
+import { leftoverText, type RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
 import { countText } from "../../text/text.ts";
 import { limitRefusals } from "./account-limits.ts";
@@ -196,7 +196,7 @@ const checkMessageRoute: WarningCheck = (one) => {
 };
 
 const checkLeftovers: WarningCheck = ({ source, target, options, config }) => {
-  const backedUp = options.config ? undefined : restoreLeftover(source.config);
+  const backedUp = options.config ? undefined : holderOf(source).leftover;
   const incomplete =
     backedUp &&
     `this backup is incomplete, because it was taken after a restore of "${backedUp.of}" was killed: restore an older one, or ` +

@@ -2,7 +2,7 @@ import { nuid } from "@nats-io/nats-core";
 import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -42,7 +42,7 @@ export function withOneReplica(
   const single = { ...config, num_replicas: 1 };
   if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
   // After a kill, something must tell that the stream is incomplete.
-  return asideStage(config) ? single : { ...single, description: interimNames.description(nuid.next()) };
+  return holderOf({ config }).stage ? single : { ...single, description: interimNames.description(nuid.next()) };
 }
 
 /** Returns the plan's changes of consumers. No consumer keeps more replicas than `sent` has. Pure. */

@@ -1,6 +1,6 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -82,7 +82,7 @@ export async function readSiteStreams(
       const { config, facts } = await sourceOf(one.states[0] as StreamState).describe(signal);
       one.backup = { config, lastSequence: facts.streamLastSequence, lastTime: facts.lastTime, bytes: sizeOf(facts) };
       // A backup may have seen the temporary stream of a restore.
-      if (restoreLeftover(config)?.kind === "origin") streams.delete(one.key);
+      if (holderOf({ config }).leftover?.kind === "origin") streams.delete(one.key);
     } catch (error) {
       unlessCancelled(error);
       one.unreadable = asRelightError(error);

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { stringify } from "yaml";
+import { keys } from "../../agent/configuration/keys.ts";
+import { list, optional, secretNames, section } from "../../agent/configuration/kinds.ts";
+import { receiver } from "../../agent/configuration/receiver.ts";
+import { link, text } from "../../agent/configuration/scalars.ts";
+import { valuesText } from "./service-files.ts";
+
+describe("the values for the chart", () => {
+  it("have no secret of any key in their configuration", () => {
+    const names = secretNames(keys);
+    assert.deepEqual(names.toSorted(), ["alertmanager", "heartbeat", "password", "slack", "token", "webhook"]);
+    const values = valuesText(
+      stringify({
+        "s3 endpoint": "https://s3.example.com",
+        alarms: Object.fromEntries(names.map((name) => [name, ["hidden"]])),
+      }),
+    );
+    assert.doesNotMatch(values, /hidden/);
+    assert.match(values, /s3\.example\.com/);
+    for (const name of names) assert.ok(values.includes(`${name}: $SECRET_${name.toUpperCase()}`), name);
+  });
+
+  it("know a new receiver for a secret by its kind alone", () => {
+    const added = {
+      pager: optional(list(receiver), "", ""),
+      link: optional(link, "", ""),
+      team: optional(text, "", ""),
+    };
+    assert.deepEqual(secretNames({ alarms: optional(section(added), "", "") }), ["pager"]);
+  });
+});
