@@ -1,5 +1,6 @@
 import { listLog } from "../../../src/repository/log/log-names.ts";
-import { clockMs, type Load } from "./load.ts";
+import { clockMs } from "./clock-ms.ts";
+import type { Load } from "./load.ts";
 import type { Site } from "./site.ts";
 
 /** Notes when each object of the log appears in the store. That tells what a kill at any moment would have cost. */

@@ -8,7 +8,8 @@ import { countText } from "../../../src/text/text.ts";
 import { overviewDocument } from "../../../src/web/server/documents/overview-document.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { measure, median } from "../measure-command.ts";
-import { clockMs, isReached, type Load } from "./load.ts";
+import { clockMs } from "./clock-ms.ts";
+import { isReached, type Load } from "./load.ts";
 import { Site, type StoreKind, type Traffic } from "./site.ts";
 
 /** The rounds take turns. Snapshots that come every second are under way for much of the time. */

@@ -1,9 +1,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import { clockMs } from "./clock-ms.ts";
 import type { PublisherData } from "./publisher.ts";
-
-/** The same in all threads, in ms. */
-export const clockMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** A figure counts only if the machine has carried the load. */
 export const isReached = (perSecond: number, rate: number): boolean => perSecond >= 0.95 * rate;

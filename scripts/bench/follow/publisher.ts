@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { clockMs } from "./load.ts";
+import { clockMs } from "./clock-ms.ts";
 
 export interface PublisherData {
   readonly port: number;

@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
-import { pageFile } from "../page-files.ts";
 import type { AccessSettings } from "./access/access-settings.ts";
 import { Door } from "./access/door.ts";
 import type { ErrorDocument, SessionDocument } from "./api.ts";
 import { EventHub } from "./http/event-hub.ts";
 import { type Answer, Download, readJson, respond, sendDownload } from "./http/respond.ts";
+import { pageFile } from "./page-files.ts";
 
 /** A request for a document, from somebody who may see the page. */
 export interface DocumentRequest {

@@ -1,7 +1,7 @@
 import { useEffect, useRef } from "preact/hooks";
 import { visibleText } from "../../text/visible-text.ts";
-import { problemsOf, unreadableTitle } from "../problems.ts";
 import type { OverviewDocument } from "../server/api.ts";
+import { problemsOf, unreadableTitle } from "../server/documents/problems.ts";
 import { BackupList } from "./backups/backup-list.tsx";
 import { IncidentPage } from "./backups/incident-page.tsx";
 import { RestorePage } from "./backups/restore-page.tsx";

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { pageFile } from "../../../src/web/page-files.ts";
 import type { ErrorDocument } from "../../../src/web/server/api.ts";
 import { EventHub } from "../../../src/web/server/http/event-hub.ts";
 import { readJson, respond } from "../../../src/web/server/http/respond.ts";
+import { pageFile } from "../../../src/web/server/page-files.ts";
 
 /** Documents by method and path below /api/: "GET overview". A Refusal is an error with its status. */
 export type Answers = Readonly<Record<string, object>>;

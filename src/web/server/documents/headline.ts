@@ -4,8 +4,8 @@ import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import type { KnownSite } from "../../../repository/known-site.ts";
 import { countText, groupDigits, shortNameList } from "../../../text/text.ts";
 import { dayWords, spanText } from "../../../time/duration.ts";
-import { titleOf, unreadableTitle } from "../../problems.ts";
 import type { ShardRow } from "../api.ts";
+import { titleOf, unreadableTitle } from "./problems.ts";
 
 export interface HeadlineFacts {
   readonly now: Date;

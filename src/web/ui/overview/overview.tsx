@@ -1,5 +1,5 @@
-import { problemsOf } from "../../problems.ts";
 import type { OverviewDocument } from "../../server/api.ts";
+import { problemsOf } from "../../server/documents/problems.ts";
 import { NextBackup } from "../backups/next-backup.tsx";
 import { Mark, Time } from "../parts/mark.tsx";
 import { ProblemDetails, Problems } from "../parts/problems.tsx";

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
-import type { Problem } from "../../problems.ts";
 import type { JobDocument, ReleaseOrder, SessionDocument } from "../../server/api.ts";
+import type { Problem } from "../../server/documents/problems.ts";
 import { linkTo, place } from "../place.ts";
 import { ask } from "../server.ts";
 import { useDocument } from "../use-document.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { Problem } from "../../problems.ts";
+import type { Problem } from "../../server/documents/problems.ts";
 import { linkTo, place } from "../place.ts";
 import { sentence } from "../texts.ts";
 import { Advice } from "./advice.tsx";

@@ -1,7 +1,7 @@
 import { formatBytes, groupDigits } from "../../../text/text.ts";
 import { dayWords } from "../../../time/duration.ts";
-import { problemsOf } from "../../problems.ts";
 import type { AlarmRow, StreamDocument } from "../../server/api.ts";
+import { problemsOf } from "../../server/documents/problems.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
 import { Problems } from "../parts/problems.tsx";
 import { JobProgress } from "../parts/steps.tsx";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { withCure } from "../hints/released-field.ts";
-import { causedBy } from "../maintenance/overview/alarm.ts";
+import { withCure } from "../../../hints/released-field.ts";
+import { causedBy } from "../../../maintenance/overview/alarm.ts";
+import type { AlarmRow } from "../api.ts";
 import { problemsOf } from "./problems.ts";
-import type { AlarmRow } from "./server/api.ts";
 
 const full = { text: "the disk is full", hint: "Make room." };
 const late = (stream: string, since: string, failure = full): AlarmRow => ({

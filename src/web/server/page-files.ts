@@ -1,6 +1,6 @@
 import { extname } from "node:path";
-import { listOwnFiles, readOwnFile } from "../system/own-files.ts";
-import type { Answer } from "./server/http/respond.ts";
+import { listOwnFiles, readOwnFile } from "../../system/own-files.ts";
+import type { Answer } from "./http/respond.ts";
 
 const types: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",

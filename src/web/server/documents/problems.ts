@@ -1,7 +1,7 @@
-import type { AlarmKind } from "../maintenance/overview/alarm.ts";
-import { incidentText } from "../maintenance/overview/incident-text.ts";
-import { countText } from "../text/text.ts";
-import type { AlarmRow, ErrorDocument, PageState } from "./server/api.ts";
+import type { AlarmKind } from "../../../maintenance/overview/alarm.ts";
+import { incidentText } from "../../../maintenance/overview/incident-text.ts";
+import { countText } from "../../../text/text.ts";
+import type { AlarmRow, ErrorDocument, PageState } from "../api.ts";
 
 /** Alarms that have one cause, and so need one thing done. */
 export interface Problem {

@@ -1,0 +1,2 @@
+/** The same in all threads, in ms. */
+export const clockMs = (): number => Number(process.hrtime.bigint()) / 1e6;
