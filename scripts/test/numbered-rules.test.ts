@@ -6,15 +6,40 @@ import { root } from "../project-root.ts";
 
 const filesLike = (pattern: string): readonly string[] => globSync(pattern, { cwd: root });
 
-it("each numbered rule of the design pages stands in a test file that CI runs", () => {
+/** A test or a suite that only `npm run test:full` runs: its first line, and the deeper ones that follow. */
+const fullOnly =
+  /^( *)(?:it|describe)\(\s*(["`])(?:(?!\2).)*\2,\s*(?:widens|needs29|\{\s*skip: !(?:isLong|wideClusterTests)).*\n(?:\1 .*\n|\n)*/gm;
+
+const rulesIn = (source: string): readonly string[] =>
+  (source.replace(fullOnly, "").match(/["`][^"`\n]*\b[A-Z][A-Z0-9]-\d+\b[^"`\n]*/g) ?? []).flatMap(
+    (text) => text.match(/\b[A-Z][A-Z0-9]-\d+\b/g) ?? [],
+  );
+
+it("a rule does not count in a test that only the full run has", () => {
+  const source = [
+    'describe("XX-1", widens, () => {',
+    '  it("XX-2", () => {});',
+    "});",
+    'describe("XX-3", () => {',
+    "  it(",
+    '    "XX-4",',
+    "    needs29,",
+    "    () => {},",
+    "  );",
+    '  it("XX-5", { skip: !isLong }, () => {});',
+    '  it("XX-6", () => {});',
+    "});",
+  ];
+  assert.deepEqual(rulesIn(source.join("\n")), ["XX-3", "XX-6"]);
+});
+
+it("each numbered rule of the design pages stands in a test that CI runs", () => {
   const rules = filesLike("docs/design/*.md").flatMap((page) =>
     [...readProjectFile(page).matchAll(/^\| ([A-Z][A-Z0-9]-\d+) \|/gm)].map(([, id]) => id),
   );
   assert.ok(rules.length > 300, `${rules.length} rules`);
-  const strings = filesLike("{src,test}/**/*.test.ts")
-    .filter((file) => !file.endsWith(".full.test.ts"))
-    .flatMap((file) => readProjectFile(file).match(/["`][^"`\n]*\b[A-Z][A-Z0-9]-\d+\b[^"`\n]*/g) ?? []);
-  const tested = new Set<string | undefined>(strings.flatMap((text) => text.match(/\b[A-Z][A-Z0-9]-\d+\b/g) ?? []));
+  const files = filesLike("{src,test}/**/*.test.ts").filter((file) => !file.endsWith(".full.test.ts"));
+  const tested = new Set<string | undefined>(files.flatMap((file) => rulesIn(readProjectFile(file))));
   assert.deepEqual(
     rules.filter((id) => !tested.has(id)),
     [],
