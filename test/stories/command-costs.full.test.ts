@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { buildLongHistory, type LongHistory, lostKeys, messagesOfEach } from "../support/long-history.ts";
-import { startRelight, testedBinary } from "../support/relight-process.ts";
+import { startRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { purgeStream } from "../support/stream-setup.ts";
 import { isLong } from "../support/tested-versions.ts";
@@ -119,8 +119,7 @@ describe(`with ten times the history and the keys, and ${lostKeys} lost ones`, {
     return { requests: requests.length, bytes, memory: 1024 * Number(readFileSync(server.path("peak"), "utf8")) };
   }
 
-  it("relight snapshots shows the newest on a terminal, and says how many more there are", async (test) => {
-    if (testedBinary) return test.skip("the one file ignores NODE_OPTIONS, which fakes the terminal");
+  it("relight snapshots shows the newest on a terminal, and says how many more there are", async () => {
     const { server, store, repository } = scenes[0]?.story ?? assert.fail();
     const ids = (await repository.snapshots()).map(({ id }) => id);
     const onTerminal = {
