@@ -7,7 +7,7 @@ import { publishAll } from "../../test/support/publish.ts";
 import { configDifferences } from "../../test/support/same-config.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createConsumer, createStream, deleteMessage } from "../../test/support/stream-setup.ts";
-import { isLong } from "../../test/support/tested-versions.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 import { updateStream } from "../../test/support/update-stream.ts";
 import { isAtLeast } from "../jetstream/server-version.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -15,7 +15,7 @@ import { updateStreams } from "./update-streams.ts";
 
 type Config = Readonly<Record<string, unknown>>;
 
-const versions = isLong ? ["2.9", "2.10", "2.12", "2.14", "2.15"] : ["2.10", "2.15"];
+const versions = testedVersions(["2.15"], "2.9", "2.10", "2.12", "2.14");
 
 const messages = async ({ api }: Session, name: string): Promise<number> => (await api.streamInfo(name)).state.messages;
 

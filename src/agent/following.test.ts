@@ -6,6 +6,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { stateOf } from "../../test/support/following.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { RepositoryView } from "./repository-view.ts";
 
@@ -61,29 +62,33 @@ describe("an agent that follows", () => {
     assert.equal(overview.streams[0]?.safeUntil, facts.streams[0]?.takenAt);
   });
 
-  it("follows at once after a restart and after a purge, and raises an alarm when the server is away", async () => {
-    await using story = await RepositoryStory.start("2.15", { encrypted: false });
-    const { server, repository } = story;
-    await createStream(server.nc, { name: "S", subjects: ["S.>"] });
-    await using first = (await startAgent(story)).agent;
-    await first.says("following", /S is polled/);
-    await first.stop();
-    await using agent = (await startAgent(story)).agent;
-    await agent.says("following", /S is polled/);
-    const has = (last: number): Promise<void> =>
-      eventually(async () => assert.equal((await stateOf(repository, "S")).entry.lastSequence, last), 200);
-    await story.publish("S", 100);
-    await has(100);
-    const seen = agent.lines.length;
-    await purgeStream(server.nc, "S", {});
-    await agent.says("following", /S is (polled|followed)/, seen);
-    await story.publish("S", 5);
-    await has(105);
+  it(
+    "follows at once after a restart and after a purge, and raises an alarm when the server is away",
+    widens,
+    async () => {
+      await using story = await RepositoryStory.start("2.15", { encrypted: false });
+      const { server, repository } = story;
+      await createStream(server.nc, { name: "S", subjects: ["S.>"] });
+      await using first = (await startAgent(story)).agent;
+      await first.says("following", /S is polled/);
+      await first.stop();
+      await using agent = (await startAgent(story)).agent;
+      await agent.says("following", /S is polled/);
+      const has = (last: number): Promise<void> =>
+        eventually(async () => assert.equal((await stateOf(repository, "S")).entry.lastSequence, last), 200);
+      await story.publish("S", 100);
+      await has(100);
+      const seen = agent.lines.length;
+      await purgeStream(server.nc, "S", {});
+      await agent.says("following", /S is (polled|followed)/, seen);
+      await story.publish("S", 5);
+      await has(105);
 
-    const beforeOutage = agent.lines.length;
-    await server.server.kill();
-    await agent.says("alarm", /has not been backed up since/, beforeOutage);
-    await server.server.launch();
-    await agent.says("alarm-ended", /has not been backed up since/, beforeOutage);
-  });
+      const beforeOutage = agent.lines.length;
+      await server.server.kill();
+      await agent.says("alarm", /has not been backed up since/, beforeOutage);
+      await server.server.launch();
+      await agent.says("alarm-ended", /has not been backed up since/, beforeOutage);
+    },
+  );
 });

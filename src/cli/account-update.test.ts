@@ -5,9 +5,10 @@ import { publishAll } from "../../test/support/publish.ts";
 import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { testedCases } from "../../test/support/tested-versions.ts";
 
 describe("account restore --update-streams", () => {
-  for (const layout of ["config", "directories"]) {
+  for (const layout of testedCases(["directories"], "config")) {
     it(`asks before it deletes, and refuses changes that would make a server lose the stream: layout ${layout}`, async () => {
       await using story = await StoryServer.start("2.12");
       const { nc, session } = story;

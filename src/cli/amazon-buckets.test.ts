@@ -153,7 +153,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     },
   );
 
-  it("is reached through the proxy of the environment, and trusts AWS_CA_BUNDLE", async () => {
+  it("is reached through the proxy of the environment, and trusts AWS_CA_BUNDLE", widens, async () => {
     await using s3 = await UnrulyS3.start({ key: readFileSync(tls("server-key")), cert: readFileSync(tls("server")) });
     await using proxy = await startHttpProxy(Number(new URL(s3.endpoint).port));
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);

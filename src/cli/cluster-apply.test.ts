@@ -6,6 +6,7 @@ import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
 import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import type { RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
 import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
 
@@ -144,46 +145,50 @@ describe("relight cluster apply", () => {
     assert.deepEqual(await on.session.api.streamNames(), ["ORDERS"]);
   });
 
-  it("saves a stream that has lost two of three replicas, and gives up an R1 stream only after --release (2.10)", async () => {
-    await using scene = await Scene.start("2.10.26", 5);
-    const { on } = scene;
-    const [home = "", other = ""] = await on.fillReplicated("ORDERS", 3);
-    await on.fillOneOn(home, "ONE");
-    await on.goodDay();
-    const [before] = await on.contents("ORDERS");
-    const victims = [home, other].sort();
-    // After a graceful stop the cluster marks them as offline at once.
-    for (const victim of victims) await on.cluster.node(victim).terminate("SIGTERM");
-    await on.reconnect();
+  it(
+    "saves a stream that has lost two of three replicas, and gives up an R1 stream only after --release (2.10)",
+    widens,
+    async () => {
+      await using scene = await Scene.start("2.10.26", 5);
+      const { on } = scene;
+      const [home = "", other = ""] = await on.fillReplicated("ORDERS", 3);
+      await on.fillOneOn(home, "ONE");
+      await on.goodDay();
+      const [before] = await on.contents("ORDERS");
+      const victims = [home, other].sort();
+      // After a graceful stop the cluster marks them as offline at once.
+      for (const victim of victims) await on.cluster.node(victim).terminate("SIGTERM");
+      await on.reconnect();
 
-    const gone = ["--gone", ...victims, "--yes", "--json"];
-    const blocked = await scene.run("apply", ...gone);
-    assert.equal(blocked.code, 3, blocked.stderr + blocked.stdout);
-    const first = scene.outcome(blocked);
-    assert.equal(first.status, "left");
-    assert.ok(
-      first.left.some(({ text }) => /every replica would be lost/.test(text)),
-      JSON.stringify(first.left),
-    );
-    // The lost stream blocks only the removal of its own server.
-    assert.deepEqual(done(first).slice(0, 2), ["salvage:APP/ORDERS done", "scale-down:APP/ORDERS done"]);
-    assert.ok((await scene.members()).includes(home), JSON.stringify(done(first)));
+      const gone = ["--gone", ...victims, "--yes", "--json"];
+      const blocked = await scene.run("apply", ...gone);
+      assert.equal(blocked.code, 3, blocked.stderr + blocked.stdout);
+      const first = scene.outcome(blocked);
+      assert.equal(first.status, "left");
+      assert.ok(
+        first.left.some(({ text }) => /every replica would be lost/.test(text)),
+        JSON.stringify(first.left),
+      );
+      // The lost stream blocks only the removal of its own server.
+      assert.deepEqual(done(first).slice(0, 2), ["salvage:APP/ORDERS done", "scale-down:APP/ORDERS done"]);
+      assert.ok((await scene.members()).includes(home), JSON.stringify(done(first)));
 
-    const released = await scene.run("apply", ...gone, "--release", "APP/ONE");
-    assert.equal(released.code, 0, released.stderr + released.stdout);
-    const outcome = scene.outcome(released);
-    const gaps = outcome.lossReport.inNoBackup.map(({ stream, hasNoBackup }) => [stream, hasNoBackup]);
-    assert.deepEqual(gaps, [["ONE", true]]);
-    assert.doesNotMatch(outcome.summary, /whole/);
-    assert.equal(done(outcome).at(-1), "scale-up:APP/ORDERS done", JSON.stringify(done(outcome)));
-    assert.deepEqual(
-      await scene.members(),
-      ["n1", "n2", "n3", "n4", "n5"].filter((name) => !victims.includes(name)),
-    );
-    const [after] = await on.contents("ORDERS");
-    assertSameStream(before ?? assert.fail(), after ?? assert.fail());
-    const { cluster } = await on.session.api.streamInfo("ORDERS");
-    assert.equal(cluster?.replicas?.length, 2);
-    assert.ok(existsSync(on.at("ledger.backups")), "what was salvaged is kept");
-  });
+      const released = await scene.run("apply", ...gone, "--release", "APP/ONE");
+      assert.equal(released.code, 0, released.stderr + released.stdout);
+      const outcome = scene.outcome(released);
+      const gaps = outcome.lossReport.inNoBackup.map(({ stream, hasNoBackup }) => [stream, hasNoBackup]);
+      assert.deepEqual(gaps, [["ONE", true]]);
+      assert.doesNotMatch(outcome.summary, /whole/);
+      assert.equal(done(outcome).at(-1), "scale-up:APP/ORDERS done", JSON.stringify(done(outcome)));
+      assert.deepEqual(
+        await scene.members(),
+        ["n1", "n2", "n3", "n4", "n5"].filter((name) => !victims.includes(name)),
+      );
+      const [after] = await on.contents("ORDERS");
+      assertSameStream(before ?? assert.fail(), after ?? assert.fail());
+      const { cluster } = await on.session.api.streamInfo("ORDERS");
+      assert.equal(cluster?.replicas?.length, 2);
+      assert.ok(existsSync(on.at("ledger.backups")), "what was salvaged is kept");
+    },
+  );
 });

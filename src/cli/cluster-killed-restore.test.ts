@@ -9,10 +9,8 @@ import { testedCases } from "../../test/support/tested-versions.ts";
 
 describe("a restore to a cluster that is killed in the middle of a stream", { concurrency: true }, () => {
   for (const [version, storage] of testedCases<readonly [string, "file" | "memory"]>(
-    [
-      ["2.15", "file"],
-      ["2.15", "memory"],
-    ],
+    [["2.15", "file"]],
+    ["2.15", "memory"],
     ["2.10", "file"],
   )) {
     it(`continues with the same command: ${version}, ${storage}`, async () => {

@@ -10,6 +10,7 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { type RelightRun, runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { LocalCluster } from "../drill/servers/local-cluster.ts";
 import type { Session } from "../jetstream/session.ts";
 
@@ -57,7 +58,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     assert.equal((await run("cluster", "verify", "--stream", "NOPE")).code, 1);
   });
 
-  it("leaves no consumer behind on Ctrl-C", async () => {
+  it("leaves no consumer behind on Ctrl-C", widens, async () => {
     const args = ["cluster", "verify", "--deep", "--stream", "ORDERS", "--rate", "1M", "--no-progress"];
     const { child, ended } = startRelight(home, ["--server", cluster.url, ...args]);
     await eventually(async () => assert.notEqual(await consumersLeft(), 0, "it reads nothing"));
@@ -95,7 +96,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     schemas.check("cluster-change", JSON.parse(json.stdout));
   });
 
-  it("names a damaged replica whose counters are right, its sequences and how to repair it", async () => {
+  it("names a damaged replica whose counters are right, its sequences and how to repair it", widens, async () => {
     const { cluster: group } = await session.api.streamInfo("ORDERS");
     const node = cluster.servers.find(({ name }) => name !== group?.leader);
     assert.ok(node);
@@ -117,7 +118,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     schemas.check("cluster-verify", JSON.parse(json.stdout));
   });
 
-  it("doctor: finds messages that no backup has, and with --deep the damaged replica", async () => {
+  it("doctor: finds messages that no backup has, and with --deep the damaged replica", widens, async () => {
     const all = join(home, "all");
     assert.equal((await run("stream", "backup", "ONE", all, "--no-progress")).code, 0);
     const { code, stdout } = await run("cluster", "doctor", "--backups", all, "--deep", "--json", ...asSystem);

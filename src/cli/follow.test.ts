@@ -9,6 +9,7 @@ import { runRelight, startRelight, summaryOf } from "../../test/support/relight-
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { testedCases, widens } from "../../test/support/tested-versions.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
@@ -78,7 +79,7 @@ describe("relight backup --follow", () => {
     await relight("verify", "--read-data");
   });
 
-  for (const isFirst of [false, true]) {
+  for (const isFirst of testedCases([false], true)) {
     it(`FO-17: ends soon when it is stopped, although ${isFirst ? "its first" : "a"} snapshot waits for the store`, async (t) => {
       await using story = await StoryServer.start("2.15");
       await using s3 = await UnrulyS3.start();
@@ -109,28 +110,32 @@ describe("relight backup --follow", () => {
     });
   }
 
-  it("FO-17: names the streams that are not stored when the agent is stopped while its store hangs", async () => {
-    await using story = await StoryServer.start("2.15");
-    await using s3 = await UnrulyS3.start();
-    const address = `s3://${s3.bucket}/nats`;
-    await Repository.init(await openStore(address, { s3Endpoint: s3.endpoint }), undefined);
-    await createStream(story.nc, { name: "S", subjects: ["S"] });
-    await using agent = new AgentProcess(story.directory, story.path("relight.yaml"), [
-      `server: ${story.server.url}`,
-      `repository: ${address}`,
-      `s3 endpoint: ${s3.endpoint}`,
-      ...["listen: 0", "drill: {every: never}", "lose at most: 5s"],
-    ]);
-    await agent.says("following", /S is polled/);
-    const before = s3.requests.length;
-    s3.fault = () => new Promise(() => {});
-    await story.nc.request("S", "one", { timeout: 60_000 });
-    await agent.says("following", /has taken nothing/);
-    await eventually(() =>
-      assert.ok(s3.requests.slice(before).some(({ key, query }) => (query.get("prefix") ?? key).includes("leases/"))),
-    );
-    assert.match((await agent.stop()).stdout, /"following: .* lacks the last changes of \$G\/S"/);
-  });
+  it(
+    "FO-17: names the streams that are not stored when the agent is stopped while its store hangs",
+    widens,
+    async () => {
+      await using story = await StoryServer.start("2.15");
+      await using s3 = await UnrulyS3.start();
+      const address = `s3://${s3.bucket}/nats`;
+      await Repository.init(await openStore(address, { s3Endpoint: s3.endpoint }), undefined);
+      await createStream(story.nc, { name: "S", subjects: ["S"] });
+      await using agent = new AgentProcess(story.directory, story.path("relight.yaml"), [
+        `server: ${story.server.url}`,
+        `repository: ${address}`,
+        `s3 endpoint: ${s3.endpoint}`,
+        ...["listen: 0", "drill: {every: never}", "lose at most: 5s"],
+      ]);
+      await agent.says("following", /S is polled/);
+      const before = s3.requests.length;
+      s3.fault = () => new Promise(() => {});
+      await story.nc.request("S", "one", { timeout: 60_000 });
+      await agent.says("following", /has taken nothing/);
+      await eventually(() =>
+        assert.ok(s3.requests.slice(before).some(({ key, query }) => (query.get("prefix") ?? key).includes("leases/"))),
+      );
+      assert.match((await agent.stop()).stdout, /"following: .* lacks the last changes of \$G\/S"/);
+    },
+  );
 
   it("is done by the agent for the streams that may lose less than a minute", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });

@@ -4,6 +4,7 @@ import { PageClient } from "../../test/support/page-client.ts";
 import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import type { JobDocument, RestorePlanDocument } from "../web/server/api.ts";
 import { listChanges } from "../web/server/changes/change-log.ts";
@@ -70,7 +71,7 @@ describe("streams that were lost together", () => {
     );
   });
 
-  it("are not released together with a later purge of one of them", async () => {
+  it("are not released together with a later purge of one of them", widens, async () => {
     await using story = await start();
     await fill(story, ["A", "B"]);
     await lose(story, ["A", "B"]);
@@ -110,7 +111,7 @@ describe("streams that were lost together", () => {
   });
 });
 
-it("takes the deletion of a restored copy for a loss only if it had messages of its own", async () => {
+it("takes the deletion of a restored copy for a loss only if it had messages of its own", widens, async () => {
   await using story = await start();
   const { session, server } = story.server;
   await fill(story, ["S"]);

@@ -4,6 +4,7 @@ import { runUntil } from "../../test/support/accidents/run-until.ts";
 import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, removeTemporaryStreams } from "../../test/support/stream-setup.ts";
+import { testedCases } from "../../test/support/tested-versions.ts";
 import { withoutAside } from "../jetstream/aside.ts";
 
 it("RN-2: a killed restore keeps the moment that its words meant", { skip: process.platform === "win32" }, async () => {
@@ -11,10 +12,10 @@ it("RN-2: a killed restore keeps the moment that its words meant", { skip: proce
   await using story = await RepositoryStory.start("2.15", { encrypted: false, name: "n1" });
   const { nc, session, directory, server } = story.server;
   const moments = (text: string): unknown => text.match(/^"now" is .* UTC/gm) ?? assert.fail(text);
-  for (const [name, ...moment] of [
-    ["A", "now", "A"],
+  for (const [name, ...moment] of testedCases<readonly [string, ...string[]]>(
+    [["A", "now", "A"]],
     ["B", "latest", "B", "--until-time", "now"],
-  ] as const) {
+  )) {
     await createStream(nc, { name, subjects: [`${name}.>`] });
     await story.publish(name, 10);
     await story.backUp();

@@ -27,11 +27,9 @@ function keepPublishing({ session: { api } }: CopiedOrders): () => Promise<strin
 
 /** The server, the source, and the stream and event at which the command is killed. */
 const kills = testedCases<readonly [string, 1 | 3, "repository" | "directory", string, string]>(
-  [
-    ["2.10", 1, "repository", "ORDERS", "blocking"],
-    ["2.15", 1, "repository", "TOTALS", "finishing"],
-    ["2.14", 1, "directory", "ORDERS", "opened"],
-  ],
+  [["2.15", 1, "repository", "TOTALS", "finishing"]],
+  ["2.10", 1, "repository", "ORDERS", "blocking"],
+  ["2.14", 1, "directory", "ORDERS", "opened"],
   ["2.15", 1, "repository", "ORDERS", "finishing"],
   ["2.14", 1, "repository", "ORDERS", "opened"],
   ["2.15", 3, "repository", "ORDERS", "opened"],

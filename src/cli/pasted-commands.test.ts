@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { pasteIntoShell, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import { setAside } from "../jetstream/aside.ts";
 import { newKeyPair } from "../repository/packs/keys.ts";
@@ -63,7 +64,7 @@ describe("a suggested command works when it is pasted", () => {
     assert.deepEqual(await typed(0, "undo"), []);
   });
 
-  it("after many streams are lost", async () => {
+  it("after many streams are lost", widens, async () => {
     const names = ["A", "B", "C", "D"];
     for (const name of names) await fill(name);
     await story.backUp();
@@ -75,7 +76,7 @@ describe("a suggested command works when it is pasted", () => {
     assert.deepEqual(await typed(0, "backup", "--fail-until-released"), []);
   });
 
-  it("in the reminders of two losses", async () => {
+  it("in the reminders of two losses", widens, async () => {
     await fill("TWO");
     for (let loss = 0; loss < 2; loss++) {
       await story.backUp();
@@ -98,7 +99,7 @@ describe("a suggested command works when it is pasted", () => {
     assert.deepEqual([await count("TWO"), await typed(0, "backup", "--fail-until-released")], [60, []]);
   });
 
-  it("after a merge was killed with its stream blocked", async () => {
+  it("after a merge was killed with its stream blocked", widens, async () => {
     const { api } = story.server.session;
     await fill("BLOCKED");
     const backups = (await story.backUp()).snapshot.streams
@@ -140,7 +141,7 @@ describe("a suggested command works when it is pasted", () => {
   });
 });
 
-it("a restore from a directory is recorded in the repository of the environment", async () => {
+it("a restore from a directory is recorded in the repository of the environment", widens, async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });
   const { directory, nc, server } = story.server;
   await createStream(nc, { name: "S", subjects: ["S.>"] });

@@ -5,9 +5,10 @@ import { publishAll } from "../../test/support/publish.ts";
 import { readStream } from "../../test/support/read-stream.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { openShop, orders } from "../../test/support/shop.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 
 describe("relight restore takes only the messages that are wanted", () => {
-  for (const version of ["2.15", "2.10"]) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`up to a sequence, of some subjects, as of a time and with other settings, on nats-server ${version}`, async () => {
       await using story = await openShop(version);
       const { nc, server } = story.server;

@@ -13,7 +13,7 @@ import {
   shardsOf,
 } from "../../test/support/shard-story.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
-import { testedCases } from "../../test/support/tested-versions.ts";
+import { testedCases, widens } from "../../test/support/tested-versions.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 
 const start = (version = "2.15"): Promise<RepositoryStory> => RepositoryStory.start(version, { encrypted: false });
@@ -78,10 +78,8 @@ describe("restores in shards", () => {
   });
 
   for (const [version, mode] of testedCases<readonly [string, string]>(
-    [
-      ["2.10", "fail"],
-      ["2.15", "merge --yes"],
-    ],
+    [["2.15", "merge --yes"]],
+    ["2.10", "fail"],
     ["2.15", "fail"],
   )) {
     it(`SH-12: a killed shard continues on another host (${version}, ${mode})`, async () => {
@@ -108,7 +106,7 @@ describe("restores in shards", () => {
     });
   }
 
-  for (const copy of [{ mirror: { name: "ORIGIN" } }, { sources: [{ name: "ORIGIN" }] }]) {
+  for (const copy of testedCases<object>([{ mirror: { name: "ORIGIN" } }], { sources: [{ name: "ORIGIN" }] })) {
     it(`SH-13: a copy with ${Object.keys(copy)} waits for its origin, and continues where it was`, async () => {
       await using story = await start();
       await addPair(story, copy);
@@ -130,7 +128,7 @@ describe("restores in shards", () => {
     });
   }
 
-  it("SH-13: gives up with 3 where an origin is damaged, or a stream is in the way", async () => {
+  it("SH-13: gives up with 3 where an origin is damaged, or a stream is in the way", widens, async () => {
     await using story = await start();
     await addPair(story, { mirror: { name: "ORIGIN" } });
     await loseStreams(story, ["COPY"]);

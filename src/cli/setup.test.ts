@@ -9,6 +9,7 @@ import { addStream } from "../../test/support/site/fill-site.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { purgeStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { isPassword, readUsers } from "../web/server/access/passwords.ts";
 
 describe("relight setup", () => {
@@ -59,7 +60,7 @@ describe("relight setup", () => {
     assert.match(readFileSync(story.path("second/a.yaml"), "utf8"), /^listen: 127.0.0.1:(?!8420)/m);
   });
 
-  it("sends the test alarm with the service's variables, and names those that it lacks", async () => {
+  it("sends the test alarm with the service's variables, and names those that it lacks", widens, async () => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ORDERS", 1);
     writeFileSync(story.path("page"), '#!/bin/sh\ntest -n "$PAGER_KEY" && echo "$1" >> "$HOME/paged"\n', {
@@ -109,7 +110,7 @@ describe("relight setup", () => {
     assert.match((await setup("")).stdout, /FAILED +service: its unit starts \/gone/);
   });
 
-  it("sets up all accounts, a second copy, a heartbeat and a user of the web UI", async () => {
+  it("sets up all accounts, a second copy, a heartbeat and a user of the web UI", widens, async () => {
     await using site = await TestSite.start({ version: "2.15", size: 1, accounts: ["SHOP", "BANK", "TEST"] });
     await using hooks = await startHooks();
     for (const stream of ["SHOP/ORDERS", "BANK/ENTRIES", "TEST/JUNK"] as const) await addStream(site, stream, 5);

@@ -9,6 +9,7 @@ import { Following, stateOf } from "../../test/support/following.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts";
+import { isLong, widens } from "../../test/support/tested-versions.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
 
 describe("relight undo --consumer", () => {
@@ -24,46 +25,55 @@ describe("relight undo --consumer", () => {
   });
   after(() => story[Symbol.asyncDispose]());
 
-  for (const [name, play] of Object.entries(consumerStories)) it(`CU-04: ${name}`, () => play(stage));
+  for (const [name, play] of Object.entries(consumerStories).slice(0, isLong ? undefined : 2))
+    it(`CU-04: ${name}`, () => play(stage));
 
-  it("CU-07: leaves the jobs of a queue finished, although a reset has begun the count of deliveries again", async () => {
-    const scene = await new UndoScene("QUEUE", story.server.session, story.repository).create({
-      retention: "workqueue",
-    });
-    await createConsumer(scene.nc, "QUEUE", { durable_name: "ship" });
-    const jobs = await scene.publish(30);
-    await scene.consume("ship", 20);
-    await scene.backUp();
-    await scene.consume("ship", 4);
-    await story.server.session.api.request("CONSUMER.RESET.QUEUE.ship", { seq: 25 });
-    await scene.consume("ship", 2);
-    assert.equal((await scene.mergeLatest()).status, "skipped");
-    assert.deepEqual(await scene.texts(), jobs.slice(26));
-  });
+  it(
+    "CU-07: leaves the jobs of a queue finished, although a reset has begun the count of deliveries again",
+    widens,
+    async () => {
+      const scene = await new UndoScene("QUEUE", story.server.session, story.repository).create({
+        retention: "workqueue",
+      });
+      await createConsumer(scene.nc, "QUEUE", { durable_name: "ship" });
+      const jobs = await scene.publish(30);
+      await scene.consume("ship", 20);
+      await scene.backUp();
+      await scene.consume("ship", 4);
+      await story.server.session.api.request("CONSUMER.RESET.QUEUE.ship", { seq: 25 });
+      await scene.consume("ship", 2);
+      assert.equal((await scene.mergeLatest()).status, "skipped");
+      assert.deepEqual(await scene.texts(), jobs.slice(26));
+    },
+  );
 
-  it("counts the backlog that an interest stream has dropped with a consumer, and prints the command for it", async () => {
-    const scene = await new UndoScene("EVENTS", story.server.session, story.repository).create({
-      retention: "interest",
-    });
-    await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
-    const events = await scene.publish(10);
-    await scene.consume("ship", 4);
-    await scene.backUp();
-    await story.server.session.api.request("CONSUMER.DELETE.EVENTS.ship");
-    await eventually(async () => assert.deepEqual(await scene.texts(), []));
-    await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
-    await scene.publish(2);
-    await scene.consume("ship", 2);
-    await scene.backUp();
-    const home = await mkdtemp(story.server.path("home-"));
-    const { stdout } = await runRelight(home, ["undo", "EVENTS", "--consumer", "ship", ...stage.flags]);
-    const [, at = ""] =
-      /no longer has up to 6 messages[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
-    assert.equal((await runRelight(home, ["undo", "EVENTS", "--at", at, "--yes", ...stage.flags])).code, 0);
-    assert.deepEqual(await scene.consumeAll("ship", 6), events.slice(4));
-  });
+  it(
+    "counts the backlog that an interest stream has dropped with a consumer, and prints the command for it",
+    widens,
+    async () => {
+      const scene = await new UndoScene("EVENTS", story.server.session, story.repository).create({
+        retention: "interest",
+      });
+      await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
+      const events = await scene.publish(10);
+      await scene.consume("ship", 4);
+      await scene.backUp();
+      await story.server.session.api.request("CONSUMER.DELETE.EVENTS.ship");
+      await eventually(async () => assert.deepEqual(await scene.texts(), []));
+      await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
+      await scene.publish(2);
+      await scene.consume("ship", 2);
+      await scene.backUp();
+      const home = await mkdtemp(story.server.path("home-"));
+      const { stdout } = await runRelight(home, ["undo", "EVENTS", "--consumer", "ship", ...stage.flags]);
+      const [, at = ""] =
+        /no longer has up to 6 messages[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
+      assert.equal((await runRelight(home, ["undo", "EVENTS", "--at", at, "--yes", ...stage.flags])).code, 0);
+      assert.deepEqual(await scene.consumeAll("ship", 6), events.slice(4));
+    },
+  );
 
-  it("takes the position that a follower has seen last", async () => {
+  it("takes the position that a follower has seen last", widens, async () => {
     const scene = await ConsumerScene.open("FOLLOWED", stage);
     const followedPosition = async (): Promise<number | undefined> => {
       const { entry } = await stateOf(story.repository, "FOLLOWED");
@@ -104,18 +114,22 @@ describe("relight undo --consumer", () => {
     assert.deepEqual(await scene.texts(), scene.sent);
   });
 
-  it("CU-07: does not hide a purge by the record of a reset, and says what the stream no longer has", async () => {
-    const scene = await ConsumerScene.open("PURGED", stage);
-    await purgeStream(scene.nc, "PURGED", { seq: 26 });
-    await scene.delete("ship");
-    const json = checkedJson(story.server.directory, () => "undo");
-    await json(0, "undo", ...stage.flags);
-    await json(0, "undo", "PURGED", "--consumer", "ship", "--dry-run", ...stage.flags);
-    assert.match(
-      await scene.undoShip(),
-      /no longer has 5 messages[\s\S]*relight undo PURGED --at [\s\S]*Only in a backup:\n +PURGED: 25 messages/,
-    );
-    assert.match((await scene.relight(16, "backup", "PURGED")).stdout, /relight undo .*PURGED/);
-    assert.match((await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr, /consumers are .*ship/);
-  });
+  it(
+    "CU-07: does not hide a purge by the record of a reset, and says what the stream no longer has",
+    widens,
+    async () => {
+      const scene = await ConsumerScene.open("PURGED", stage);
+      await purgeStream(scene.nc, "PURGED", { seq: 26 });
+      await scene.delete("ship");
+      const json = checkedJson(story.server.directory, () => "undo");
+      await json(0, "undo", ...stage.flags);
+      await json(0, "undo", "PURGED", "--consumer", "ship", "--dry-run", ...stage.flags);
+      assert.match(
+        await scene.undoShip(),
+        /no longer has 5 messages[\s\S]*relight undo PURGED --at [\s\S]*Only in a backup:\n +PURGED: 25 messages/,
+      );
+      assert.match((await scene.relight(16, "backup", "PURGED")).stdout, /relight undo .*PURGED/);
+      assert.match((await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr, /consumers are .*ship/);
+    },
+  );
 });

@@ -9,6 +9,7 @@ import { thisMoment } from "../../test/support/keys-story.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { RestoreResultJson } from "../results/restore-result-json.ts";
@@ -83,7 +84,7 @@ describe("relight undo of buckets and object stores", () => {
     await run(0, "backup");
   });
 
-  it("exits with 3 and names a key that cannot be written", async () => {
+  it("exits with 3 and names a key that cannot be written", widens, async () => {
     const { run, json, nc } = await begin("undoer");
     const kv = await RawBucket.create(nc, "conf");
     await kv.putAll({ small: "1", large: "x".repeat(500) });
@@ -108,26 +109,30 @@ describe("relight undo of buckets and object stores", () => {
     await run(0, "backup");
   });
 
-  it("merges a bucket that was created again beside a stream, and restores some objects of a store that is gone", async () => {
-    const { run, nc } = await begin("admin");
-    const [kv, store] = [await RawBucket.create(nc, "conf"), await RawObjectStore.create(nc, "files")];
-    await createStream(nc, { name: "KV_plain", subjects: ["plain"] });
-    await kv.publish("plain", "old");
-    await kv.putAll({ a: "old", b: "old" });
-    for (const name of ["a.txt", "b.pdf"]) await store.put(name, `old ${name}`);
-    await run(0, "backup");
-    for (const { stream } of [kv, store]) await admin.api.deleteStream(stream);
-    await purgeStream(nc, "KV_plain");
-    await (await RawBucket.create(nc, "conf")).put("b", "new");
-    const { created } = await admin.api.streamInfo(kv.stream);
-    assert.match(await run(2, "undo", "KV_plain", "--key", "a"), /neither a KV bucket/);
-    await run(0, "undo", "OBJ_files", "--key", "*.pdf");
-    assert.deepEqual([await store.contents(), await store.orphans()], [{ "b.pdf": "old b.pdf" }, []]);
+  it(
+    "merges a bucket that was created again beside a stream, and restores some objects of a store that is gone",
+    widens,
+    async () => {
+      const { run, nc } = await begin("admin");
+      const [kv, store] = [await RawBucket.create(nc, "conf"), await RawObjectStore.create(nc, "files")];
+      await createStream(nc, { name: "KV_plain", subjects: ["plain"] });
+      await kv.publish("plain", "old");
+      await kv.putAll({ a: "old", b: "old" });
+      for (const name of ["a.txt", "b.pdf"]) await store.put(name, `old ${name}`);
+      await run(0, "backup");
+      for (const { stream } of [kv, store]) await admin.api.deleteStream(stream);
+      await purgeStream(nc, "KV_plain");
+      await (await RawBucket.create(nc, "conf")).put("b", "new");
+      const { created } = await admin.api.streamInfo(kv.stream);
+      assert.match(await run(2, "undo", "KV_plain", "--key", "a"), /neither a KV bucket/);
+      await run(0, "undo", "OBJ_files", "--key", "*.pdf");
+      assert.deepEqual([await store.contents(), await store.orphans()], [{ "b.pdf": "old b.pdf" }, []]);
 
-    assert.match(await run(0, "restore", "latest", "--if-exists", "merge", "--yes"), /Done in .* Stream "KV_plain"/);
-    assert.deepEqual(await kv.values(), { a: "old", b: "new" });
-    assert.deepEqual(Object.keys(await store.contents()).sort(), ["a.txt", "b.pdf"]);
-    assert.equal((await admin.api.streamInfo(kv.stream)).created, created);
-    await run(0, "backup");
-  });
+      assert.match(await run(0, "restore", "latest", "--if-exists", "merge", "--yes"), /Done in .* Stream "KV_plain"/);
+      assert.deepEqual(await kv.values(), { a: "old", b: "new" });
+      assert.deepEqual(Object.keys(await store.contents()).sort(), ["a.txt", "b.pdf"]);
+      assert.equal((await admin.api.streamInfo(kv.stream)).created, created);
+      await run(0, "backup");
+    },
+  );
 });

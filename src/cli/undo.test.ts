@@ -7,6 +7,7 @@ import type { RelightRun } from "../../test/support/relight-process.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, purgeStream, removeTemporaryStreams } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
 
 describe("relight undo", () => {
@@ -58,7 +59,7 @@ describe("relight undo", () => {
     assert.match(stdout, /30 messages[\s\S]*from before the undo or merge of .* --if-exists merge gets that too/);
   });
 
-  it("says which limit to raise if the stream has no room for what it has lost", async () => {
+  it("says which limit to raise if the stream has no room for what it has lost", widens, async () => {
     const scene = await new UndoScene("FULL", story.server.session, story.repository).create({ max_msgs: 10 });
     await scene.publish(5);
     await scene.backUp();
@@ -98,7 +99,7 @@ describe("relight undo", () => {
     assert.deepEqual([await scene.texts(), await scene.consumeAll("billing", 37)], [texts, texts]);
   });
 
-  it("MG-09: finishes a merge from a directory that was killed after the deletion", async () => {
+  it("MG-09: finishes a merge from a directory that was killed after the deletion", widens, async () => {
     const { scene, texts } = await purged("FROMDIR");
     const [directory, server] = [story.server.path("backups/FROMDIR"), flags.slice(2)];
     assert.equal((await run("stream", "backup", "FROMDIR", directory, ...server)).code, 0);

@@ -175,7 +175,7 @@ describe("a stream that is extracted into the store of a stopped server", () => 
       );
     }));
 
-  for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
+  for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
     it(`is encrypted by a nats-server ${version} with an encrypted store`, async () => {
       await using server = await LocalServer.start({ version, encryptionKey: "a secret of the test" });
       const { storeDirectory } = server;

@@ -18,7 +18,7 @@ import { resolveConnectionSettings } from "../jetstream/connection/resolve-conne
 import type { Session } from "../jetstream/session.ts";
 import { type ExtractOptions, extractArchive } from "./extract-archive.ts";
 
-for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
+for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
   describe(`a stream that is extracted into the store of a nats-server ${version} in operator mode`, () => {
     it("needs the public key of its account", async () => {
       await using resources = new AsyncDisposableStack();

@@ -7,6 +7,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { publishAll } from "../../test/support/publish.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalServer, type LocalServerOptions } from "../drill/servers/local-server.ts";
@@ -85,11 +86,11 @@ describe("streams that are extracted together", () => {
     assert.equal(await copied({}, together), 21);
   });
 
-  it("V1-78: continue in an encrypted store too, where every stream gets a new creation time", async () => {
+  it("V1-78: continue in an encrypted store too, where every stream gets a new creation time", widens, async () => {
     assert.equal(await copied({ encryptionKey: "a key" }, together), 21);
   });
 
-  it("copy everything again if they are extracted one by one, and a note warns of it", async () => {
+  it("copy everything again if they are extracted one by one, and a note warns of it", widens, async () => {
     assert.equal(await copied({}, oneByOne), 41);
   });
 

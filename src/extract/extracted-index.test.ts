@@ -47,7 +47,7 @@ describe("the index.db of an extraction", () => {
     await extractArchive(stored, options);
   };
 
-  for (const release of testedVersions(["2.10", "2.15"], "2.12", "2.14")) {
+  for (const release of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
     it(`V1-76: gives ${release} the same state as without it, and new messages survive a kill -9`, async () => {
       await using server = await LocalServer.start({ version: release });
       await server.terminate("SIGTERM");

@@ -50,7 +50,7 @@ async function change(story: RepositoryStory, dice: Dice): Promise<void> {
 }
 
 describe(`a repository restores the state of every backup (RELIGHT_SEED=${testSeed})`, () => {
-  for (const version of testedVersions(["2.15", "2.10"], "2.9", "2.12", "2.14")) {
+  for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.12", "2.14")) {
     it(`RP-40: nats-server ${version}, message by message, also when other snapshots were forgotten`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;

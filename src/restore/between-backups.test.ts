@@ -7,6 +7,7 @@ import { publishOne } from "../../test/support/publish.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 
@@ -49,7 +50,7 @@ describe("a time between two backups", () => {
     HISTORY: { max_msgs_per_subject: 5, allow_rollup_hdrs: true },
     ROLLED: { allow_rollup_hdrs: true },
   };
-  for (const version of ["2.15", "2.10"]) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`RP-41: omits the messages that limits and rollups had removed by then, on ${version}`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;

@@ -4,7 +4,7 @@ import { type RestoreStreamsOptions, restoreStreams } from "../../test/support/f
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
-import { isLong } from "../../test/support/tested-versions.ts";
+import { isLong, widens } from "../../test/support/tested-versions.ts";
 import { watchedStore } from "../../test/support/watched-store.ts";
 import { planBackup } from "../backup/repository/plan-backup.ts";
 import { readDifferences } from "../repository/reports/differences.ts";
@@ -78,7 +78,7 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
       assert.deepEqual(counts, [30, 5, 40, 50]);
     });
 
-    it("RP-80: that merges keeps every moment, also where sequences have moved", async () => {
+    it("RP-80: that merges keeps every moment, also where sequences have moved", widens, async () => {
       for (const name of ["KEPT", "MOVED"]) {
         const whole = await begin(name, 30);
         if (name === "KEPT") await purgeStream(story.server.nc, name);
@@ -129,7 +129,7 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
       assert.deepEqual(await backUp("ANEW"), ["created-anew"]);
     });
 
-    it("RP-81: is not blamed for what limits remove afterwards", async () => {
+    it("RP-81: is not blamed for what limits remove afterwards", widens, async () => {
       for (const [name, limit] of Object.entries({ COUNT: { max_msgs: 40 }, BYTES: { max_bytes: 2_000 } })) {
         const early = await begin(name, 30, limit);
         await story.publish(name, 50);

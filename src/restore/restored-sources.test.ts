@@ -9,6 +9,7 @@ import { type RestoreStreamsOptions, restoreStreams } from "../../test/support/f
 import { sourcesKind } from "../../test/support/kinds/linked.ts";
 import { stepDownStream } from "../../test/support/matrix/clustered-streams.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../drill/servers/local-cluster.ts";
@@ -100,17 +101,21 @@ describe("streams that source restored streams, on nats-server 2.15", () => {
     await copiesNext(session, server.url, whole + 2);
   });
 
-  it("V1-78: continue in a cluster too, and with a new leader once each source has sent a new message", async () => {
-    await using cluster = await LocalCluster.start({ version: "2.15" });
-    await using session = await openTestSession(cluster.url);
-    await restore(session, home, 3);
-    await followsItsSources(session.api, whole);
-    await copiesNext(session, cluster.url, whole + 1);
-    await copiesNext(session, cluster.url, whole + 2, "sourceb.1");
-    for (let turn = 0; turn < 2; turn++) {
-      await stepDownStream(session.api.connection, "SOURCED");
-      await followsItsSources(session.api, whole + 2 + turn);
-      await copiesNext(session, cluster.url, whole + 3 + turn);
-    }
-  });
+  it(
+    "V1-78: continue in a cluster too, and with a new leader once each source has sent a new message",
+    widens,
+    async () => {
+      await using cluster = await LocalCluster.start({ version: "2.15" });
+      await using session = await openTestSession(cluster.url);
+      await restore(session, home, 3);
+      await followsItsSources(session.api, whole);
+      await copiesNext(session, cluster.url, whole + 1);
+      await copiesNext(session, cluster.url, whole + 2, "sourceb.1");
+      for (let turn = 0; turn < 2; turn++) {
+        await stepDownStream(session.api.connection, "SOURCED");
+        await followsItsSources(session.api, whole + 2 + turn);
+        await copiesNext(session, cluster.url, whole + 3 + turn);
+      }
+    },
+  );
 });

@@ -11,6 +11,7 @@ import { readStream, type StreamContents } from "../../test/support/read-stream.
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryCluster } from "../../test/support/story-cluster.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 import { watchedStore } from "../../test/support/watched-store.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { Store } from "../repository/store/store.ts";
@@ -20,7 +21,7 @@ import { selectStreams } from "../source/select-streams.ts";
 /** `npm run test:full` stalls for more than a minute. A server gives up after 5 s. */
 const stallMs = process.env.RELIGHT_LONG ? 65_000 : 7_000;
 
-for (const version of ["2.10", "2.15"]) {
+for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`a restore from a repository to nats-server ${version}`, () => {
     let story: RepositoryStory;
     let cluster: StoryCluster;

@@ -8,7 +8,7 @@ import { publishAll } from "../../test/support/publish.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, deleteMessage, purgeStream } from "../../test/support/stream-setup.ts";
-import { testedVersions } from "../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../test/support/tested-versions.ts";
 import { watchedStore } from "../../test/support/watched-store.ts";
 import { restoreStream } from "../jetstream/restore.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -62,7 +62,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
       assertSameStream(original, await readStream(nc, "S"));
     });
 
-    it("is the same with compression", async () => {
+    it("is the same with compression", widens, async () => {
       const source = await sourceIn(story.repository);
       const { config, created = "" } = await source.describe();
       const pieces = encodeArchive(source, { format: "v1", config, created, compress: true });

@@ -6,6 +6,7 @@ import { publishOne } from "../../../test/support/publish.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { Accidents } from "../../restore/choose/find-accidents.ts";
@@ -15,12 +16,12 @@ import { nameAccounts } from "../repository/named-accounts.ts";
 const config = { name: "S", subjects: ["S.>"], max_msgs_per_subject: 1_000 };
 
 describe("the messages that were read just before an accident", { concurrency: true }, () => {
-  for (const [kind, key] of [
-    ["purged", "full"],
+  for (const [kind, key] of testedCases<readonly [string, string]>(
+    [["purged", "full"]],
     ["purged", "write-only"],
     ["created-anew", "full"],
     ["deleted", "write-only"],
-  ] as const) {
+  )) {
     it(`FO-19: come back after the stream was ${kind}, under a ${key} key`, async () => {
       await using story = await RepositoryStory.start("2.15");
       const { nc, session } = story.server;
@@ -88,24 +89,28 @@ describe("a stream that is restored and filled again between two polls", { concu
   }
 });
 
-it("FO-4: a backup that has listed a stream after a rollback reports it, although it is filled again", async (t) => {
-  await using story = await RepositoryStory.start("2.12");
-  const { nc, session } = story.server;
-  await createStream(nc, { name: "S", subjects: ["S.>"], max_msgs: 30 });
-  await story.publish("S", 10);
-  const { snapshot } = await story.backUp();
-  await using following = await Following.start(story.repository, session);
-  await story.publish("S", 20);
-  await following.caughtUp("S");
-  await following.stop();
-  await session.api.deleteStream("S");
-  await story.restore({ snapshot: snapshot.id });
-  const listed = await session.api.streams();
-  // The limit takes all messages that could show the rollback.
-  await story.publish("S", 50);
-  t.mock.method(session.api, "streams", async () => listed);
-  assert.equal((await story.backUp()).losses.length, 1);
-});
+it(
+  "FO-4: a backup that has listed a stream after a rollback reports it, although it is filled again",
+  widens,
+  async (t) => {
+    await using story = await RepositoryStory.start("2.12");
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S.>"], max_msgs: 30 });
+    await story.publish("S", 10);
+    const { snapshot } = await story.backUp();
+    await using following = await Following.start(story.repository, session);
+    await story.publish("S", 20);
+    await following.caughtUp("S");
+    await following.stop();
+    await session.api.deleteStream("S");
+    await story.restore({ snapshot: snapshot.id });
+    const listed = await session.api.streams();
+    // The limit takes all messages that could show the rollback.
+    await story.publish("S", 50);
+    t.mock.method(session.api, "streams", async () => listed);
+    assert.equal((await story.backUp()).losses.length, 1);
+  },
+);
 
 /** Reads the stream now, under a time that is 4 s ahead. Returns a function that lets the backup end. */
 async function beginLaterDatedBackup(story: RepositoryStory): Promise<() => ReturnType<RepositoryStory["backUp"]>> {
@@ -157,33 +162,37 @@ describe("a backup beside a follower", { concurrency: true }, () => {
   });
 
   for (const order of ["before", "after"]) {
-    it(`FO-20: does not hide the start of a quiet chain, if the follower learns of it ${order} that`, async () => {
-      await using story = await RepositoryStory.start("2.15");
-      const { repository, server } = story;
-      await createStream(server.nc, config);
-      await story.publish("S", 3);
-      await using following = await Following.start(repository, server.session);
-      const early = performance.now();
-      await server.session.api.deleteStream("S");
-      await following.interrupted("S");
-      await createStream(server.nc, config);
-      await story.publish("S", 10);
-      const [began, startTime] = [performance.now(), new Date()];
-      const finish = await beginLaterDatedBackup(story);
-      await story.publish("S", 10);
-      // A slow machine must not give this backup the later time.
-      const earlier = { ...watchedStore(story.store, (_, work) => work()), now: async () => startTime };
-      const more = await story.backUp(await story.open(earlier));
-      const fewer = await finish();
-      assert.equal((await momentOf(repository, "S")).messages.length, 10);
-      const backups = [[fewer, early] as const, [more, began] as const];
-      const named = await nameAccounts([server.session]);
-      for (const [backup, at] of order === "before" ? backups : backups.toReversed())
-        await following.follower.learn(backup, named, at);
-      await following.caughtUp("S");
-      const { messages } = await momentOf(repository, "S");
-      assert.equal(messages.length, 20);
-      assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
-    });
+    it(
+      `FO-20: does not hide the start of a quiet chain, if the follower learns of it ${order} that`,
+      widens,
+      async () => {
+        await using story = await RepositoryStory.start("2.15");
+        const { repository, server } = story;
+        await createStream(server.nc, config);
+        await story.publish("S", 3);
+        await using following = await Following.start(repository, server.session);
+        const early = performance.now();
+        await server.session.api.deleteStream("S");
+        await following.interrupted("S");
+        await createStream(server.nc, config);
+        await story.publish("S", 10);
+        const [began, startTime] = [performance.now(), new Date()];
+        const finish = await beginLaterDatedBackup(story);
+        await story.publish("S", 10);
+        // A slow machine must not give this backup the later time.
+        const earlier = { ...watchedStore(story.store, (_, work) => work()), now: async () => startTime };
+        const more = await story.backUp(await story.open(earlier));
+        const fewer = await finish();
+        assert.equal((await momentOf(repository, "S")).messages.length, 10);
+        const backups = [[fewer, early] as const, [more, began] as const];
+        const named = await nameAccounts([server.session]);
+        for (const [backup, at] of order === "before" ? backups : backups.toReversed())
+          await following.follower.learn(backup, named, at);
+        await following.caughtUp("S");
+        const { messages } = await momentOf(repository, "S");
+        assert.equal(messages.length, 20);
+        assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
+      },
+    );
   }
 });

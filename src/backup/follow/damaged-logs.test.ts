@@ -7,6 +7,7 @@ import { RawBucket } from "../../../test/support/bucket-clients.ts";
 import { Following, momentOf, stateOf } from "../../../test/support/following.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 
@@ -99,7 +100,7 @@ describe("a log that lacks something", () => {
     assert.match((await source.describe()).warnings?.join() ?? "", /not followed between/);
   });
 
-  it("FO-7: a moment between two followers says that it is in a gap", async () => {
+  it("FO-7: a moment between two followers says that it is in a gap", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { repository, server } = story;
     const bucket = await RawBucket.create(server.nc, "B");

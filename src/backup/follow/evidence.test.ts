@@ -9,6 +9,7 @@ import { publishAll } from "../../../test/support/publish.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
+import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { latestStates } from "../../repository/log/latest-followed.ts";
 import { Repository } from "../../repository/repository.ts";
@@ -30,11 +31,11 @@ const payloads = async (repository: Repository, at?: Date): Promise<Record<strin
 };
 
 describe("the server's word for a chain", () => {
-  for (const [refill, key] of [
+  for (const [refill, key] of testedCases<readonly [number, string]>(
+    [[50, "full"]],
     [0, "write-only"],
-    [50, "full"],
     [80, "write-only"],
-  ] as const) {
+  )) {
     it(`FO-4, FO-18: a rollback of 50 messages, and ${refill} others in their place, under a ${key} key`, async () => {
       await using story = await RepositoryStory.start("2.15");
       const { server, session, nc } = story.server;
@@ -76,7 +77,7 @@ describe("the server's word for a chain", () => {
     });
   }
 
-  it("FO-4: a restore that changes only which message is deleted ends the chain", async () => {
+  it("FO-4: a restore that changes only which message is deleted ends the chain", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc, session } = story.server;
     await createStream(nc, { name: "S", subjects: ["S"] });
@@ -94,20 +95,29 @@ describe("the server's word for a chain", () => {
     assert.match(await following.interrupted("S"), /it has message 3/);
   });
 
-  it("FO-16: waits neither for a list that does not come, nor for a request that an election has lost", async (t) => {
-    await using story = await StoryCluster.start("2.15");
-    const { session } = story;
-    const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
-    await createStream(session.api.connection, { name: "S", subjects: ["S"], num_replicas: 3, retention: "workqueue" });
-    await using following = await Following.start(repository, session);
-    await eventually(() => assert.ok(following.events.some(({ kind }) => kind === "following")));
-    const never = (): Promise<never> => new Promise(() => {});
-    const lists = t.mock.method(session.api, "streams", never);
-    await eventually(() => assert.equal(lists.mock.callCount(), 1));
-    t.mock.method(session.api, "streamInfo", never, { times: 1 });
-    await publish(session, "a", 3);
-    await eventually(async () => assert.deepEqual(await payloads(repository), { a: 3 }), 200);
-  });
+  it(
+    "FO-16: waits neither for a list that does not come, nor for a request that an election has lost",
+    widens,
+    async (t) => {
+      await using story = await StoryCluster.start("2.15");
+      const { session } = story;
+      const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
+      await createStream(session.api.connection, {
+        name: "S",
+        subjects: ["S"],
+        num_replicas: 3,
+        retention: "workqueue",
+      });
+      await using following = await Following.start(repository, session);
+      await eventually(() => assert.ok(following.events.some(({ kind }) => kind === "following")));
+      const never = (): Promise<never> => new Promise(() => {});
+      const lists = t.mock.method(session.api, "streams", never);
+      await eventually(() => assert.equal(lists.mock.callCount(), 1));
+      t.mock.method(session.api, "streamInfo", never, { times: 1 });
+      await publish(session, "a", 3);
+      await eventually(async () => assert.deepEqual(await payloads(repository), { a: 3 }), 200);
+    },
+  );
 
   it("FO-16: replaces a consumer that the server has removed, before its heartbeats are missed", async (t) => {
     await using story = await RepositoryStory.start("2.15");

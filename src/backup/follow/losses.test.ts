@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { Following, momentOf } from "../../../test/support/following.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 import { findInRepository } from "../../cluster/apply/find-in-repository.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { Accidents } from "../../restore/choose/find-accidents.ts";
@@ -24,7 +25,7 @@ const accidents: Record<string, readonly [code: string, cause: (story: Repositor
 
 describe("a loss of messages that only the log has", () => {
   for (const [kind, [code, cause]] of Object.entries(accidents)) {
-    for (const isAlive of [true, false]) {
+    for (const isAlive of testedCases([true], false)) {
       it(`FO-3: ${kind}, ${isAlive ? "while the follower runs" : "after it has ended"}`, async () => {
         await using story = await RepositoryStory.start("2.15");
         const { repository, server } = story;

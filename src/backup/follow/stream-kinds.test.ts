@@ -11,7 +11,7 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
 
 describe("following each kind of stream", () => {
-  for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
+  for (const version of testedVersions(["2.15"], "2.10", "2.9")) {
     it(`FO-6: ${version}: queues are polled, no slot is taken, and limits are no loss`, async () => {
       await using story = await RepositoryStory.start(version);
       const { repository, server } = story;

@@ -12,12 +12,12 @@ import { runRelight, startRelight } from "../../../test/support/relight-process.
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
-import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { testedCases, testedVersions, widens } from "../../../test/support/tested-versions.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 
 describe("following in its surroundings", () => {
-  for (const version of testedVersions(["2.10", "2.15"], "2.11", "2.12", "2.14")) {
+  for (const version of testedVersions(["2.15"], "2.10", "2.11", "2.12", "2.14")) {
     it(`FO-6: ${version}: a program gets the last consumer slot, and a full stream is followed too`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;
@@ -48,36 +48,40 @@ describe("following in its surroundings", () => {
   }
 
   for (const version of testedVersions(["2.15"], "2.10")) {
-    it(`${version}: works through a leaf node whose payloads are small, and never cuts its connection`, async () => {
-      await using pair = await startLeafPair(version, 64 * 1024);
-      await inTemporaryDirectory(async (directory) => {
-        const repository = await Repository.init(new DiskStore(directory), undefined);
-        const { connection: nc } = pair.atHub.api;
-        await createStream(nc, { name: "S", subjects: ["S"] });
-        const bucket = await RawBucket.create(nc, "B");
-        await bucket.put("first", "kept");
-        await using following = await Following.start(repository, pair.atLeaf);
-        const payload = "x".repeat(40_000);
-        await publishAll(
-          nc,
-          Array.from({ length: 50 }, () => ({ subject: "S", payload })),
-        );
-        // The list of deleted sequences outgrows the leaf's payloads.
-        await publishAll(
-          nc,
-          Array.from({ length: 20_000 }, (_, at) => ({ subject: "$KV.B.k", payload: `${at}` })),
-        );
-        await eventually(async () => {
-          assert.deepEqual(valuesIn(await momentOf(repository, "KV_B")), { first: "kept", k: "19999" });
-          assert.equal((await momentOf(repository, "S")).messages.length, 50);
-        }, 500);
-        await sleep(2_000);
-        assert.deepEqual([await pair.cuts(), following.events.filter(({ kind }) => kind !== "following")], [0, []]);
-      });
-    });
+    it(
+      `${version}: works through a leaf node whose payloads are small, and never cuts its connection`,
+      widens,
+      async () => {
+        await using pair = await startLeafPair(version, 64 * 1024);
+        await inTemporaryDirectory(async (directory) => {
+          const repository = await Repository.init(new DiskStore(directory), undefined);
+          const { connection: nc } = pair.atHub.api;
+          await createStream(nc, { name: "S", subjects: ["S"] });
+          const bucket = await RawBucket.create(nc, "B");
+          await bucket.put("first", "kept");
+          await using following = await Following.start(repository, pair.atLeaf);
+          const payload = "x".repeat(40_000);
+          await publishAll(
+            nc,
+            Array.from({ length: 50 }, () => ({ subject: "S", payload })),
+          );
+          // The list of deleted sequences outgrows the leaf's payloads.
+          await publishAll(
+            nc,
+            Array.from({ length: 20_000 }, (_, at) => ({ subject: "$KV.B.k", payload: `${at}` })),
+          );
+          await eventually(async () => {
+            assert.deepEqual(valuesIn(await momentOf(repository, "KV_B")), { first: "kept", k: "19999" });
+            assert.equal((await momentOf(repository, "S")).messages.length, 50);
+          }, 500);
+          await sleep(2_000);
+          assert.deepEqual([await pair.cuts(), following.events.filter(({ kind }) => kind !== "following")], [0, []]);
+        });
+      },
+    );
   }
 
-  for (const isKilled of [true, false]) {
+  for (const isKilled of testedCases([true], false)) {
     it(`a recovery restores the followed messages of a lost server, ${isKilled ? "after a kill of" : "beside"} the follower`, async (t) => {
       await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
       const repository = await Repository.init(new DiskStore(join(on.directory, "repository")), undefined);

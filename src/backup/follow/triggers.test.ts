@@ -9,7 +9,7 @@ import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
-import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../test/support/tested-versions.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
@@ -23,7 +23,7 @@ function listRarely(test: TestContext): void {
 }
 
 describe("following an account that is listed rarely", () => {
-  for (const version of testedVersions(["2.10", "2.15"])) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`FO-14: ${version}: the account's size and advisories lead to each change`, async (test) => {
       listRarely(test);
       await using story = await RepositoryStory.start(version);
@@ -84,22 +84,26 @@ describe("following an account that is listed rarely", () => {
     assert.ok(following.events.every(({ kind }) => kind === "following"));
   });
 
-  it("FO-14: the size of a cluster's account leads to a message, whichever servers have its stream", async (test) => {
-    listRarely(test);
-    await using story = await StoryCluster.start("2.15");
-    const { api } = story.session;
-    const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
-    const replicas = Object.entries({ A: 1, B: 1, C: 3 });
-    for (const [name, num_replicas] of replicas) {
-      await createStream(api.connection, { name, subjects: [name], num_replicas });
-    }
-    await using following = await Following.start(repository, story.session);
-    await eventually(() => assert.equal(following.events.length, 3));
-    for (const [name] of replicas) {
-      await eventually(() => api.connection.request(name, "one"));
-      await following.caughtUp(name);
-    }
-  });
+  it(
+    "FO-14: the size of a cluster's account leads to a message, whichever servers have its stream",
+    widens,
+    async (test) => {
+      listRarely(test);
+      await using story = await StoryCluster.start("2.15");
+      const { api } = story.session;
+      const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
+      const replicas = Object.entries({ A: 1, B: 1, C: 3 });
+      for (const [name, num_replicas] of replicas) {
+        await createStream(api.connection, { name, subjects: [name], num_replicas });
+      }
+      await using following = await Following.start(repository, story.session);
+      await eventually(() => assert.equal(following.events.length, 3));
+      for (const [name] of replicas) {
+        await eventually(() => api.connection.request(name, "one"));
+        await following.caughtUp(name);
+      }
+    },
+  );
 });
 
 describe("the first snapshot", () => {

@@ -5,6 +5,7 @@ import { RawBucket } from "../../../test/support/bucket-clients.ts";
 import { Following, momentOf } from "../../../test/support/following.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 import { findInRepository } from "../../cluster/apply/find-in-repository.ts";
 import { marginMs } from "../../repository/log/change.ts";
 import { listLog } from "../../repository/log/log-names.ts";
@@ -46,7 +47,7 @@ describe("following with a key that cannot read messages", () => {
     assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
   });
 
-  for (const kind of ["purged", "created-anew"]) {
+  for (const kind of testedCases(["purged"], "created-anew")) {
     it(`FO-3: undo and a recovery find the followed messages of a stream that was ${kind}`, async () => {
       await using story = await RepositoryStory.start("2.15");
       const { repository, server } = story;

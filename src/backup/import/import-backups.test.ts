@@ -16,7 +16,7 @@ import { importBackups } from "./import-backups.ts";
 const tool = "relight test";
 
 describe("directories of backups that are imported", () => {
-  for (const version of testedVersions(["2.15", "2.10"], "2.14", "2.12")) {
+  for (const version of testedVersions(["2.15"], "2.10", "2.14", "2.12")) {
     it(`RP-63: become snapshots that restore exactly, and the next backup continues from them, nats-server ${version}`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;

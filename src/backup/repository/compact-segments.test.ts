@@ -4,6 +4,7 @@ import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 import { newKeyPair } from "../../repository/packs/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 
@@ -35,7 +36,7 @@ describe("the space of messages that a stream no longer has", () => {
     await assertRestores(story, "LOG");
   });
 
-  for (const retention of ["limits", "workqueue"]) {
+  for (const retention of testedCases(["limits"], "workqueue")) {
     it(`RP-57: is freed when a few messages among them remain, even with a write-only key: ${retention}`, async () => {
       await using story = await RepositoryStory.start("2.10");
       const { identity, recipient } = await newKeyPair();

@@ -4,7 +4,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RawBucket, RawObjectStore } from "../../../test/support/bucket-clients.ts";
 import { runRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { isLong } from "../../../test/support/tested-versions.ts";
+import { isLong, testedCases } from "../../../test/support/tested-versions.ts";
 
 interface Bucket {
   put(name: string, value: string): Promise<unknown>;
@@ -56,8 +56,8 @@ async function deleteBefore(request: number, create: (typeof buckets)[string], i
   return deleted === 25;
 }
 
-for (const [kind, create] of Object.entries(buckets)) {
-  for (const isBusy of [false, true]) {
+for (const [kind, create] of Object.entries(buckets).slice(0, isLong ? undefined : 1)) {
+  for (const isBusy of testedCases([false], true)) {
     const bucket = isBusy ? "a busy bucket" : "a quiet bucket";
     it(`RP-45: a mass deletion of ${kind} in ${bucket} is undone whole, at whichever step of a backup it ends`, async () => {
       const step = (isBusy ? 6 : 1) * (isLong ? 1 : 4);

@@ -88,7 +88,7 @@ for (const version of testedVersions(["2.10"], "2.11", "2.12", "2.14")) {
       await endsBetween(15_000, 20_000, () => read(exact));
     });
 
-    it("are given up if the store is slow", async () => {
+    it("are given up if the store is slow", widens, async () => {
       const exact = await state();
       let now = 0;
       const room = async (): Promise<void> => {
@@ -97,7 +97,7 @@ for (const version of testedVersions(["2.10"], "2.11", "2.12", "2.14")) {
       await endsBetween(2, 20_000, () => read(exact, { room, monotonic: () => now }));
     });
 
-    it("leave the server free for deletions and other snapshots while the store hangs", async () => {
+    it("leave the server free for deletions and other snapshots while the store hangs", widens, async () => {
       const exact = await state();
       const [hangs, goesOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
       const room = (): Promise<void> => {

@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { RawObjectStore } from "../../../test/support/bucket-clients.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { purgeStream } from "../../../test/support/stream-setup.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 
 for (const [client, rollsUp] of [
   ["nats.go", true],
@@ -36,7 +37,7 @@ for (const [client, rollsUp] of [
     assert.match(String(await reported()), /it lost/);
   });
 
-  it(`RP-45: renames by ${client} are no loss in a small store, also of links`, async () => {
+  it(`RP-45: renames by ${client} are no loss in a small store, also of links`, widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc } = story.server;
     const [pair, links] = [await RawObjectStore.create(nc, "pair"), await RawObjectStore.create(nc, "links")];
@@ -56,25 +57,29 @@ for (const [client, rollsUp] of [
     ["store", ">"],
     ["chunks", "C.>"],
   ]) {
-    it(`RP-45: a purge of the ${what} is a loss after renames by ${client}, although new objects follow`, async () => {
-      await using story = await RepositoryStory.start("2.15");
-      const { nc } = story.server;
-      const [each, bulk] = [await RawObjectStore.create(nc, "each"), await RawObjectStore.create(nc, "bulk")];
-      for (let name = 0; name < 10; name++) {
-        for (const store of [each, bulk]) await store.put(`upload${name}`, "content");
-        await each.rename(`upload${name}`, `old${name}`, { rollsUp });
-      }
-      for (let name = 0; name < 10; name++) await bulk.rename(`upload${name}`, `old${name}`, { rollsUp });
-      await story.backUp();
-      for (const store of [each, bulk]) {
-        await purgeStream(nc, store.stream, { filter: `$O.${store.bucket}.${filter}` });
-        for (let name = 0; name < 12; name++) await store.put(`new${name}`, "content");
-      }
-      const { unexpected } = (await story.backUp()).snapshot;
-      assert.deepEqual(unexpected.map(({ code, stream }) => `${code} ${stream}`).sort(), [
-        "messages-lost OBJ_bulk",
-        "messages-lost OBJ_each",
-      ]);
-    });
+    it(
+      `RP-45: a purge of the ${what} is a loss after renames by ${client}, although new objects follow`,
+      widens,
+      async () => {
+        await using story = await RepositoryStory.start("2.15");
+        const { nc } = story.server;
+        const [each, bulk] = [await RawObjectStore.create(nc, "each"), await RawObjectStore.create(nc, "bulk")];
+        for (let name = 0; name < 10; name++) {
+          for (const store of [each, bulk]) await store.put(`upload${name}`, "content");
+          await each.rename(`upload${name}`, `old${name}`, { rollsUp });
+        }
+        for (let name = 0; name < 10; name++) await bulk.rename(`upload${name}`, `old${name}`, { rollsUp });
+        await story.backUp();
+        for (const store of [each, bulk]) {
+          await purgeStream(nc, store.stream, { filter: `$O.${store.bucket}.${filter}` });
+          for (let name = 0; name < 12; name++) await store.put(`new${name}`, "content");
+        }
+        const { unexpected } = (await story.backUp()).snapshot;
+        assert.deepEqual(unexpected.map(({ code, stream }) => `${code} ${stream}`).sort(), [
+          "messages-lost OBJ_bulk",
+          "messages-lost OBJ_each",
+        ]);
+      },
+    );
   }
 }

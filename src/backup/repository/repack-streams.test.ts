@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { CrashingStore } from "../../../test/support/crashing-store.ts";
 import { ErasureStory } from "../../../test/support/erasure-story.ts";
 import { publishAll } from "../../../test/support/publish.ts";
+import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { releaseStream } from "../../maintenance/release/release-stream.ts";
 import { pruneRepository } from "../../repository/retention/prune.ts";
@@ -10,7 +11,7 @@ import { pruneRepository } from "../../repository/retention/prune.ts";
 const secret = "Ada-Lovelace-1815";
 
 describe("a message that is erased on the server", () => {
-  for (const key of ["a full key", "a write-only key"]) {
+  for (const key of testedCases(["a full key"], "a write-only key")) {
     it(`RP-65: is in no object a week later, also where other streams share its packs: ${key}`, async () => {
       await using erasure = await ErasureStory.start("2.15");
       const { repository: full } = erasure;
@@ -63,31 +64,35 @@ describe("a message that is erased on the server", () => {
     });
   }
 
-  it("RP-65: stays while a kept backup or a stream out of reach needs its pack, and the repack says so", async () => {
-    await using erasure = await ErasureStory.start("2.15");
-    const { repository, story } = erasure;
-    const erased = await erasure.fill("S", { text: secret });
-    for (const name of ["GONE", "PURGED", "EXCLUDED"]) await erasure.fill(name);
-    await erasure.backUp();
-    await erasure.erase("S", erased);
-    await story.server.session.api.deleteStream("GONE");
-    await story.server.session.api.request("STREAM.PURGE.PURGED", { keep: 20 });
-    const options = { repack: true, exclude: ["EXCLUDED"] };
-    const { left, kept } = (await erasure.backUp(options, await story.openWriteOnly(repository))).repack;
-    assert.deepEqual(
-      [left, kept].map((some) => some.map(({ stream }) => stream).sort()),
-      [["EXCLUDED"], ["GONE", "PURGED"]],
-    );
-    assert.deepEqual((await erasure.backUp({ exclude: ["EXCLUDED"] })).repack.left, []);
-    await erasure.forgetOlder();
-    assert.equal(await erasure.holds(secret), true);
-    for (const { stream } of kept) await releaseStream(repository, stream, { tool: "test" });
-    await erasure.forgetOlder();
-    assert.equal(await erasure.holds(secret), false);
-    await erasure.assertRestores(["S", "PURGED", "EXCLUDED"]);
-  });
+  it(
+    "RP-65: stays while a kept backup or a stream out of reach needs its pack, and the repack says so",
+    widens,
+    async () => {
+      await using erasure = await ErasureStory.start("2.15");
+      const { repository, story } = erasure;
+      const erased = await erasure.fill("S", { text: secret });
+      for (const name of ["GONE", "PURGED", "EXCLUDED"]) await erasure.fill(name);
+      await erasure.backUp();
+      await erasure.erase("S", erased);
+      await story.server.session.api.deleteStream("GONE");
+      await story.server.session.api.request("STREAM.PURGE.PURGED", { keep: 20 });
+      const options = { repack: true, exclude: ["EXCLUDED"] };
+      const { left, kept } = (await erasure.backUp(options, await story.openWriteOnly(repository))).repack;
+      assert.deepEqual(
+        [left, kept].map((some) => some.map(({ stream }) => stream).sort()),
+        [["EXCLUDED"], ["GONE", "PURGED"]],
+      );
+      assert.deepEqual((await erasure.backUp({ exclude: ["EXCLUDED"] })).repack.left, []);
+      await erasure.forgetOlder();
+      assert.equal(await erasure.holds(secret), true);
+      for (const { stream } of kept) await releaseStream(repository, stream, { tool: "test" });
+      await erasure.forgetOlder();
+      assert.equal(await erasure.holds(secret), false);
+      await erasure.assertRestores(["S", "PURGED", "EXCLUDED"]);
+    },
+  );
 
-  it("RP-65: leaves a pack that several shards need, which none repacks before", async () => {
+  it("RP-65: leaves a pack that several shards need, which none repacks before", widens, async () => {
     await using erasure = await ErasureStory.start("2.15");
     const names = ["A", "B", "C", "D", "E", "F"];
     const erased = await erasure.fill("A", { text: secret });
@@ -138,7 +143,7 @@ describe("a repack", () => {
     await erasure.assertRestores(["S", "STILL"]);
   });
 
-  it("RP-66: is done again by the next backup, if one that overlapped it has kept the old packs", async () => {
+  it("RP-66: is done again by the next backup, if one that overlapped it has kept the old packs", widens, async () => {
     await using erasure = await ErasureStory.start("2.15");
     const { repository } = erasure;
     const erased = await erasure.fill("S", { text: secret });
@@ -155,7 +160,7 @@ describe("a repack", () => {
     await erasure.assertRestores(["S"]);
   });
 
-  it("RP-66: with a write-only key, reports and keeps what a purge takes while it runs", async () => {
+  it("RP-66: with a write-only key, reports and keeps what a purge takes while it runs", widens, async () => {
     await using erasure = await ErasureStory.start("2.15");
     const { repository, story } = erasure;
     const erased = await erasure.fill("S", { text: secret });
@@ -181,7 +186,7 @@ describe("a repack", () => {
     assert.equal((await repository.readRecord(before?.record ?? assert.fail())).live.count, 79);
   });
 
-  it("RP-66: keeps a damaged segment where it is, and says so", async () => {
+  it("RP-66: keeps a damaged segment where it is, and says so", widens, async () => {
     await using erasure = await ErasureStory.start("2.15");
     const { store } = erasure.repository;
     const erased = await erasure.fill("S", { text: secret });
@@ -196,7 +201,7 @@ describe("a repack", () => {
     assert.match(repack.left[0]?.text ?? "", /is damaged/);
   });
 
-  it("RP-66: writes a busy bucket again once a week, and its quiet neighbour once", async () => {
+  it("RP-66: writes a busy bucket again once a week, and its quiet neighbour once", widens, async () => {
     await using erasure = await ErasureStory.start("2.15");
     await erasure.fill("KEYS", { messages: 1_000, config: { max_msgs_per_subject: 1 } });
     await erasure.fill("STILL", { messages: 2_000 });
@@ -210,7 +215,7 @@ describe("a repack", () => {
     assert.deepEqual(mebibytes, [3, 1]);
   });
 
-  it("RP-66: never writes a large stream again for the deletions of a bucket", async () => {
+  it("RP-66: never writes a large stream again for the deletions of a bucket", widens, async () => {
     await using erasure = await ErasureStory.start("2.15");
     await erasure.fill("KEYS", { config: { max_msgs_per_subject: 1 } });
     await erasure.fill("LARGE", { messages: 300, size: 16_384 });

@@ -5,6 +5,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { addStreams, backUpShards, shardsOf } from "../../../test/support/shard-story.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import { copySnapshots } from "../../maintenance/copy/copy-snapshots.ts";
 import { FactReader } from "../../maintenance/overview/facts.ts";
 import { releaseStream } from "../../maintenance/release/release-stream.ts";
@@ -89,7 +90,7 @@ describe("backups in shards", () => {
     );
   });
 
-  it("lists only its own among many streams, and only one shard misses a name", async () => {
+  it("lists only its own among many streams, and only one shard misses a name", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { api } = story.server.session;
     for (let index = 0; index < 260; index++)
@@ -108,7 +109,7 @@ describe("backups in shards", () => {
     assert.equal((await Promise.allSettled(named)).filter(({ status }) => status === "rejected").length, 1);
   });
 
-  it("SH-3: a damaged snapshot of one shard stops a restore, and no backup", async () => {
+  it("SH-3: a damaged snapshot of one shard stops a restore, and no backup", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const names = await addStreams(story, 8);
     await backUpShards(story, shardsOf(2));
@@ -122,7 +123,7 @@ describe("backups in shards", () => {
     assert.ok(next?.results.every((one) => "how" in one && one.how === "unchanged"));
   });
 
-  it("copies latest as the union, and each shard's verification counts for later backups", async () => {
+  it("copies latest as the union, and each shard's verification counts for later backups", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const names = await addStreams(story, 8);
     const [first] = await backUpShards(story, shardsOf(5));

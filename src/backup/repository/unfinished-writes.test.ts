@@ -7,7 +7,7 @@ import { jsRequest } from "../../../test/support/js-request.ts";
 import { headerBlock, publishAll, publishOne } from "../../../test/support/publish.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
-import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { testedCases, testedVersions, widens } from "../../../test/support/tested-versions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { backupToRepository } from "./backup-to-repository.ts";
 
@@ -96,7 +96,7 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
       }
     });
 
-    it("RP-43: has the newest description of an object that is updated without a rollup", async () => {
+    it("RP-43: has the newest description of an object that is updated without a rollup", widens, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc } = story.server;
       await createStream(nc, { name: "OBJ_f", subjects: ["$O.f.C.>", "$O.f.M.>"], allow_rollup_hdrs: true });
@@ -120,28 +120,32 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
       }
     });
 
-    it("RP-43: has an object that is renamed again and again under one name, and so has the next backup", async () => {
-      await using story = await RepositoryStory.start(version);
-      const { nc } = story.server;
-      const store = await RawObjectStore.create(nc, "f");
-      await store.put("0", "content");
-      const { session } = await story.server.through({ delayMs: 15 });
-      const backups = await backUpDuring(story, { session, runs: 2, thenQuiet: true }, async (round) => {
-        await store.rename(`${round}`, `${round + 1}`);
-        await store.put("hot", `${round}`);
-      });
-      for (const [index, { messages, round }] of backups.entries()) {
-        const described = messages.filter(({ subject }) => subject.startsWith("$O.f.M."));
-        const renamed = described.map(({ payload }) => JSON.parse(payload)).filter(({ name }) => name !== "hot");
-        const names = renamed.map(({ name }) => name);
-        // The stream itself has two names in the middle of a rename.
-        assert.ok(names.length === 1 || (names.length === 2 && names[1] - names[0] === 1), `${names}`);
-        assert.equal(messages.filter(({ subject }) => subject === store.chunksOf(renamed[0].nuid)).length, 2);
-        if (index === 2) assert.deepEqual(names, [`${round}`]);
-      }
-    });
+    it(
+      "RP-43: has an object that is renamed again and again under one name, and so has the next backup",
+      widens,
+      async () => {
+        await using story = await RepositoryStory.start(version);
+        const { nc } = story.server;
+        const store = await RawObjectStore.create(nc, "f");
+        await store.put("0", "content");
+        const { session } = await story.server.through({ delayMs: 15 });
+        const backups = await backUpDuring(story, { session, runs: 2, thenQuiet: true }, async (round) => {
+          await store.rename(`${round}`, `${round + 1}`);
+          await store.put("hot", `${round}`);
+        });
+        for (const [index, { messages, round }] of backups.entries()) {
+          const described = messages.filter(({ subject }) => subject.startsWith("$O.f.M."));
+          const renamed = described.map(({ payload }) => JSON.parse(payload)).filter(({ name }) => name !== "hot");
+          const names = renamed.map(({ name }) => name);
+          // The stream itself has two names in the middle of a rename.
+          assert.ok(names.length === 1 || (names.length === 2 && names[1] - names[0] === 1), `${names}`);
+          assert.equal(messages.filter(({ subject }) => subject === store.chunksOf(renamed[0].nuid)).length, 2);
+          if (index === 2) assert.deepEqual(names, [`${round}`]);
+        }
+      },
+    );
 
-    it("RP-43: has every key, although no consumer may read them and the link is slow", async () => {
+    it("RP-43: has every key, although no consumer may read them and the link is slow", widens, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc } = story.server;
       await createStream(nc, { name: "S", subjects: ["S.>"], max_msgs_per_subject: 1, max_consumers: 1 });
@@ -152,7 +156,7 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
       assert.deepEqual(messages.map(({ subject }) => subject).sort(), keys.map(({ subject }) => subject).sort());
     });
 
-    for (const limit of [{ max_msgs: 600 }, { max_msgs_per_subject: 1 }]) {
+    for (const limit of testedCases<object>([{ max_msgs: 600 }], { max_msgs_per_subject: 1 })) {
       it(`RP-44: never ends inside an atomic batch, with ${Object.keys(limit)}`, async () => {
         await using story = await RepositoryStory.start(version);
         const { nc, session } = story.server;

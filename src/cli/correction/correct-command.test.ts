@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { CommanderError } from "commander";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { askedHelp, correctCommand } from "./correct-command.ts";
 import { commandHabits } from "./habits.ts";
@@ -118,7 +119,8 @@ describe("a command line with a habit from another tool", () => {
             lines.flatMap((line) => part.split("|").map((word) => `${line} ${word === "PATH" ? "./x" : word}`)),
           [""],
         );
-      for (const line of alternatives.map((one) => one.trim())) {
+      // Each line builds the whole program twice, so only the long run tries every spelling.
+      for (const line of alternatives.slice(0, isLong ? undefined : 1).map((one) => one.trim())) {
         // Without arguments these are commands for a repository.
         if (!["backup", "restore", "verify", "check", "snapshots"].includes(line))
           assert.match(answer(line) ?? "", /^relight \w+ [\w-]+/, line);

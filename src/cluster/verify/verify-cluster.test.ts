@@ -13,7 +13,7 @@ import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
-import { isLong } from "../../../test/support/tested-versions.ts";
+import { isLong, widens } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
@@ -176,7 +176,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       }
     });
 
-    it("proves a stream while messages are published, purged and deleted", async () => {
+    it("proves a stream while messages are published, purged and deleted", widens, async () => {
       await createStream(nc, {
         name: "BUSY",
         subjects: ["busy.>"],

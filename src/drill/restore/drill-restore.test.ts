@@ -26,7 +26,7 @@ const drill = (repository: Repository, liftMaxAge = false): Promise<RestoreDrill
   });
 
 describe("a restore drill", () => {
-  for (const version of testedVersions(["2.15", "2.10"], "2.9", "2.12", "2.14")) {
+  for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.12", "2.14")) {
     it(`finds that all kinds of streams come back, on the version that was backed up: ${version}`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;

@@ -41,7 +41,7 @@ async function whoAmI(flags: ConnectionFlags): Promise<string> {
   return JSON.parse(Buffer.from(data).toString("utf8")).data.user;
 }
 
-for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
+for (const version of testedVersions(["2.15"], "2.10", "2.9")) {
   describe(`a connection without garbage, to nats-server ${version}`, () => {
     let server: LocalServer;
     before(async () => {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { ErasureStory } from "../../../test/support/erasure-story.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 import { copySnapshots } from "./copy-snapshots.ts";
 
 const secret = "Ada-Lovelace-1815";
@@ -24,7 +25,7 @@ describe("a copy of a repository with an erased message", () => {
     await erasure.assertRestores(["S"], target);
   });
 
-  for (const when of ["after a week", "after a repack whose snapshot is never copied"]) {
+  for (const when of testedCases(["after a week"], "after a repack whose snapshot is never copied")) {
     it(`RP-67: loses the one that it has, ${when}`, async () => {
       await using erasure = await ErasureStory.start("2.15");
       const { repository } = erasure;

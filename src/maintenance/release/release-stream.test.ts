@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { holdSnapshot, releaseSnapshot } from "../../repository/retention/holds.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { selectStreams } from "../../source/select-streams.ts";
@@ -23,7 +24,7 @@ const endings: Readonly<Record<string, (story: RepositoryStory) => Promise<void>
 };
 
 describe("the last backup of a stream that is no longer there", () => {
-  for (const [ending, begin] of Object.entries(endings)) {
+  for (const [ending, begin] of Object.entries(endings).slice(0, isLong ? undefined : 1)) {
     it(`RP-54: ${ending}: survives every forget until it is released`, async () => {
       await using story = await RepositoryStory.start("2.15");
       await createStream(story.server.nc, config);

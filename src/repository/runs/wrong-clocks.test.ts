@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { isLong, testedCases, widens } from "../../../test/support/tested-versions.ts";
 import { copySnapshots } from "../../maintenance/copy/copy-snapshots.ts";
 import { planRelease, releaseStream } from "../../maintenance/release/release-stream.ts";
 import { statesOf } from "../../source/choose-state.ts";
@@ -89,7 +90,7 @@ describe("a repository whose clock is wrong for a while", () => {
     "behind once": [0, 0, -year, 0],
     "ahead, then behind": [0, year, -year, 0],
   };
-  for (const [name, offsets] of Object.entries(skews)) {
+  for (const [name, offsets] of Object.entries(skews).slice(0, isLong ? undefined : 1)) {
     for (const isHostWrong of [false, true]) {
       it(`RP-58: keeps the order of backups: ${isHostWrong ? "host and store" : "the store"} ${name}`, async () => {
         const { store, backUp } = await begin();
@@ -109,7 +110,7 @@ describe("a repository whose clock is wrong for a while", () => {
     }
   }
 
-  for (const offset of [year, -year]) {
+  for (const offset of testedCases([year], -year)) {
     it(`RP-59: finds the place of a snapshot that an earlier version dated ${offset > 0 ? "ahead" : "behind"}`, async () => {
       const { store, repository, backUp } = await begin();
       await backUp();
@@ -148,7 +149,7 @@ describe("a repository whose clock is wrong for a while", () => {
     assert.deepEqual(await counts(repository), [10, 20]);
   });
 
-  it("RP-58: a loss after a backup from the future can be restored, copied and released", async () => {
+  it("RP-58: a loss after a backup from the future can be restored, copied and released", widens, async () => {
     const { stream, repository, backUp } = await begin();
     const target = await story.init(new DiskStore(story.server.path(`${stream}-copy`)));
     await backUp();
@@ -170,7 +171,7 @@ describe("a repository whose clock is wrong for a while", () => {
     }
   });
 
-  it("reports, prune notes and leases from the future do not last until then", async () => {
+  it("reports, prune notes and leases from the future do not last until then", widens, async () => {
     const { store, repository } = await begin();
     await store.put(`packs/${"0".repeat(32)}`, new Uint8Array(1));
     for (const [number, offset] of [0, year, 0, -year].entries()) {

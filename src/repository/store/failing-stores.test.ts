@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fillStream } from "../../../test/support/fill.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { isLong } from "../../../test/support/tested-versions.ts";
+import { isLong, widens } from "../../../test/support/tested-versions.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
@@ -39,7 +39,7 @@ describe("a backup to an unreliable store", () => {
     assert.equal((await story.restored({})).messages.length, 101 * 64);
   });
 
-  it("receives the server's whole snapshot while the store stalls", async () => {
+  it("receives the server's whole snapshot while the store stalls", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     // No consumer may read a work queue. This one is larger than the write buffers.
     await story.server.fill("QUEUE", 64, { retention: "workqueue" });

@@ -21,6 +21,7 @@ import { readStream } from "../../../test/support/read-stream.ts";
 import { runRelight } from "../../../test/support/relight-process.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 
@@ -65,18 +66,22 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
     assert.ok(await job.play((request) => (isEndOf("CACHE", request) ? "before" : undefined)));
   });
 
-  it("SW-04: waits until a cluster has given up the transfer of a killed replacement", async () => {
+  it("SW-04: waits until a cluster has given up the transfer of a killed replacement", widens, async () => {
     await using job = await PreparedJob.prepare({ job: "replace", source: "directory", version: "2.15", size: 3 });
     for (const moment of ["before", "after"] as const)
       assert.ok(await job.play((request) => (isEndOf("ORDERS", request) ? moment : undefined)));
   });
 
-  it("SW-04: gives a merged stream its replicas, although the cut-off one had only one and was planned twice", async () => {
-    await using job = await PreparedJob.prepare({ job: "mirror", source: "repository", version: "2.15", size: 3 });
-    assert.ok(await job.play((request) => (isEndOf("ORDERS", request) ? "before" : undefined)));
-  });
+  it(
+    "SW-04: gives a merged stream its replicas, although the cut-off one had only one and was planned twice",
+    widens,
+    async () => {
+      await using job = await PreparedJob.prepare({ job: "mirror", source: "repository", version: "2.15", size: 3 });
+      assert.ok(await job.play((request) => (isEndOf("ORDERS", request) ? "before" : undefined)));
+    },
+  );
 
-  it("SW-04: restores a stream again that could not be restored closed", async () => {
+  it("SW-04: restores a stream again that could not be restored closed", widens, async () => {
     await using stage = await Stage.create({ version: "2.15", size: 3 });
     await stage.found();
     const host = new StageHost(stage, "first");
@@ -92,7 +97,7 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
     await judgeTask(stage, task);
   });
 
-  it("goes on through another server of a new cluster", async () => {
+  it("goes on through another server of a new cluster", widens, async () => {
     await using job = await PreparedJob.prepare({ job: "restore", source: "repository", version: "2.15", size: 3 });
     await using stage = await job.open();
     const killed = await job.runFirst(stage, (request) => (isOpening("ORDERS", request) ? "before" : undefined));
@@ -117,7 +122,7 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
     assert.equal(await left(), 2);
   });
 
-  it("restores the stream open for a user who may not update it", async () => {
+  it("restores the stream open for a user who may not update it", widens, async () => {
     const users = '[{user: app, password: x, permissions: {publish: {deny: "$JS.API.STREAM.UPDATE.*"}}}]';
     const config = `no_auth_user: app\nauthorization: {timeout: 60, users: ${users}}`;
     await using server = await LocalServer.start({ version: "2.15", config });

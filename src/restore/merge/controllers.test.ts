@@ -6,7 +6,7 @@ import { jsRequest } from "../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
-import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
@@ -92,23 +92,27 @@ describe("a merge beside a controller", () => {
     });
   }
 
-  it("MG-21: goes on although a server has just died, which gets the only replica in one run of three", async () => {
-    await using story = await RepositoryStory.start("2.14");
-    await using cluster = await StoryCluster.start("2.14");
-    const { api } = cluster.session;
-    const repository = await story.init(new DiskStore(story.server.path("A")));
-    const scene = await new UndoScene("A", cluster.session, repository).create();
-    await createConsumer(scene.nc, "A", { durable_name: "all" });
-    const texts = await scene.publish(10);
-    await scene.backUp();
-    await api.deleteStream("A");
-    const dead = cluster.cluster.servers.find(({ name }) => name !== scene.nc.info?.server_name) ?? assert.fail();
-    await dead.terminate("SIGKILL");
-    await cluster.cluster.ready(undefined, [dead.name]);
+  it(
+    "MG-21: goes on although a server has just died, which gets the only replica in one run of three",
+    widens,
+    async () => {
+      await using story = await RepositoryStory.start("2.14");
+      await using cluster = await StoryCluster.start("2.14");
+      const { api } = cluster.session;
+      const repository = await story.init(new DiskStore(story.server.path("A")));
+      const scene = await new UndoScene("A", cluster.session, repository).create();
+      await createConsumer(scene.nc, "A", { durable_name: "all" });
+      const texts = await scene.publish(10);
+      await scene.backUp();
+      await api.deleteStream("A");
+      const dead = cluster.cluster.servers.find(({ name }) => name !== scene.nc.info?.server_name) ?? assert.fail();
+      await dead.terminate("SIGKILL");
+      await cluster.cluster.ready(undefined, [dead.name]);
 
-    mergeOf(await scene.undo());
-    assert.deepEqual(await scene.consumeAll("all", 10), texts);
-  });
+      mergeOf(await scene.undo());
+      assert.deepEqual(await scene.consumeAll("all", 10), texts);
+    },
+  );
 
   it("MG-16: removes the temporary stream of a killed merge, which has acknowledged nothing", async () => {
     await using story = await RepositoryStory.start("2.10");

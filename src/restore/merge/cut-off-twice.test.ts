@@ -4,6 +4,7 @@ import { jsRequest } from "../../../test/support/js-request.ts";
 import { readConsumers } from "../../../test/support/read-consumers.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -33,7 +34,7 @@ describe("a merge whose restore has made no consumers", () => {
   });
   after(() => story[Symbol.asyncDispose]());
 
-  for (const accident of ["purge", "deletion"] as const) {
+  for (const accident of testedCases(["purge"], "deletion")) {
     for (const when of ["before", "after"] as const) {
       it(`MG-44: has its consumers after a ${accident}, and a second failure ${when} it deletes the leftover`, async () => {
         const [name, { session }] = [`${accident}_${when}`, story.server];
@@ -75,24 +76,32 @@ describe("a merge whose restore has made no consumers", () => {
     }
   }
 
-  it("MG-44: has an ephemeral consumer that was in use, although no message came during the merge", async () => {
-    const [name, { session }] = ["idle", story.server];
-    const scene = await new UndoScene(name, session, await story.init(new DiskStore(story.server.path(name)))).create();
-    const old = await scene.publish(4);
-    await scene.backUp();
-    await scene.createAgain();
-    await scene.publish(1);
-    const config = { name: "ephemeral", inactive_threshold: 600e9, description: "mine" };
-    await createConsumer(scene.nc, name, config);
-    await scene.consume(config.name, 1);
+  it(
+    "MG-44: has an ephemeral consumer that was in use, although no message came during the merge",
+    widens,
+    async () => {
+      const [name, { session }] = ["idle", story.server];
+      const scene = await new UndoScene(
+        name,
+        session,
+        await story.init(new DiskStore(story.server.path(name))),
+      ).create();
+      const old = await scene.publish(4);
+      await scene.backUp();
+      await scene.createAgain();
+      await scene.publish(1);
+      const config = { name: "ephemeral", inactive_threshold: 600e9, description: "mine" };
+      await createConsumer(scene.nc, name, config);
+      await scene.consume(config.name, 1);
 
-    await failMerge(scene, {
-      updateStream: (given: StreamConfig) => (asideStage(given) ? session.api.updateStream(given) : cutOff()),
-    });
-    await jsRequest(scene.nc, `CONSUMER.DELETE.${name}.${config.name}`);
+      await failMerge(scene, {
+        updateStream: (given: StreamConfig) => (asideStage(given) ? session.api.updateStream(given) : cutOff()),
+      });
+      await jsRequest(scene.nc, `CONSUMER.DELETE.${name}.${config.name}`);
 
-    mergeOf(await scene.mergeLatest());
-    assert.partialDeepStrictEqual(await jsRequest(scene.nc, `CONSUMER.INFO.${name}.${config.name}`), { config });
-    assert.deepEqual(await scene.consume(config.name, 4), old);
-  });
+      mergeOf(await scene.mergeLatest());
+      assert.partialDeepStrictEqual(await jsRequest(scene.nc, `CONSUMER.INFO.${name}.${config.name}`), { config });
+      assert.deepEqual(await scene.consume(config.name, 4), old);
+    },
+  );
 });

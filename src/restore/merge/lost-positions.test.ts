@@ -6,6 +6,7 @@ import { fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -73,7 +74,7 @@ describe("a merge that continues one which was cut off around adding the replica
     assert.deepEqual(await scene.consumeAll("fresh", 8), texts.slice(3));
   });
 
-  it("MG-21: names a consumer that its own update resets", async ({ mock }) => {
+  it("MG-21: names a consumer that its own update resets", widens, async ({ mock }) => {
     const { scene } = await cutOff("OWN", 1);
     const { api } = cluster.session;
     const update = api.updateStream.bind(api);
@@ -86,13 +87,13 @@ describe("a merge that continues one which was cut off around adding the replica
     assert.equal((await api.streamInfo("OWN")).config.num_replicas, 3);
   });
 
-  it("MG-21: names a reset consumer whose first message was not acknowledged", async () => {
+  it("MG-21: names a reset consumer whose first message was not acknowledged", widens, async () => {
     const { scene } = await cutOff("STUCK", 3, true);
     await reset(scene);
     assert.match(faultsOf(await scene.mergeLatest()), /^consumer "work" has lost its position, .* at sequence 1$/);
   });
 
-  it("MG-21: names a reset consumer that has delivered since", async () => {
+  it("MG-21: names a reset consumer that has delivered since", widens, async () => {
     const { scene, texts } = await cutOff("BEGUN", 3);
     await reset(scene);
     await scene.consume("work", 2);
@@ -105,30 +106,34 @@ describe("a merge that continues one which was cut off around adding the replica
     assert.doesNotMatch(JSON.stringify(outcomeOf(await scene.mergeLatest())), /work/);
   });
 
-  it("MG-21: names a consumer that an application was quicker with, also if nothing is killed", async ({ mock }) => {
-    const { api } = cluster.session;
-    const repository = await story.init(new DiskStore(story.server.path("COPY")));
-    const origin = await new UndoScene("ORIGIN", cluster.session, repository).create();
-    const scene = await new UndoScene("COPY", cluster.session, repository).create({
-      subjects: [],
-      mirror: { name: "ORIGIN" },
-    });
-    await origin.publish(10);
-    await createConsumer(scene.nc, "COPY", { durable_name: "work" });
-    await eventually(async () => assert.equal((await api.streamInfo("COPY")).state.messages, 10));
-    await scene.consume("work", 4);
-    await scene.backUp();
-    await api.deleteStream("COPY");
-    const list = api.consumers.bind(api);
-    const afterReset: typeof list = async (stream) => {
-      await reset(scene);
-      return await list(stream);
-    };
-    mock.method(api, "consumers", afterReset, { times: 1 });
-    assert.match(faultsOf(await scene.mergeLatest()), lost);
-  });
+  it(
+    "MG-21: names a consumer that an application was quicker with, also if nothing is killed",
+    widens,
+    async ({ mock }) => {
+      const { api } = cluster.session;
+      const repository = await story.init(new DiskStore(story.server.path("COPY")));
+      const origin = await new UndoScene("ORIGIN", cluster.session, repository).create();
+      const scene = await new UndoScene("COPY", cluster.session, repository).create({
+        subjects: [],
+        mirror: { name: "ORIGIN" },
+      });
+      await origin.publish(10);
+      await createConsumer(scene.nc, "COPY", { durable_name: "work" });
+      await eventually(async () => assert.equal((await api.streamInfo("COPY")).state.messages, 10));
+      await scene.consume("work", 4);
+      await scene.backUp();
+      await api.deleteStream("COPY");
+      const list = api.consumers.bind(api);
+      const afterReset: typeof list = async (stream) => {
+        await reset(scene);
+        return await list(stream);
+      };
+      mock.method(api, "consumers", afterReset, { times: 1 });
+      assert.match(faultsOf(await scene.mergeLatest()), lost);
+    },
+  );
 
-  it("MG-21: only opens the stream if no reset shows, and says what it cannot know", async () => {
+  it("MG-21: only opens the stream if no reset shows, and says what it cannot know", widens, async () => {
     const { scene, texts } = await cutOff("WORKED", 3);
     await scene.consume("work", 3);
     const { faults, notes } = outcomeOf(await scene.mergeLatest());

@@ -9,6 +9,7 @@ import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { RelightError } from "../../errors.ts";
@@ -23,11 +24,11 @@ import { RepositoryJournal } from "../journal/repository-journal.ts";
 import { blockPublishers } from "../swap/block-publishers.ts";
 import { placeholderOf } from "../swap/name-keeper.ts";
 
-for (const [version, isCluster] of [
+for (const [version, isCluster] of testedCases<readonly [string, boolean]>(
+  [["2.15", false]],
   ["2.10", false],
-  ["2.15", false],
   ["2.14", true],
-] as const) {
+)) {
   describe(`a merge on ${isCluster ? "a cluster of " : ""}nats-server ${version}`, () => {
     const resources = new AsyncDisposableStack();
     let story: RepositoryStory;
@@ -41,8 +42,6 @@ for (const [version, isCluster] of [
 
     const sceneOf = async (name: string, config = {}): Promise<UndoScene> =>
       await new UndoScene(name, session, await story.init(new DiskStore(story.server.path(name)))).create(config);
-    /** What does not depend on the server runs on one of them. */
-    const once = version === "2.15" || process.env.RELIGHT_LONG ? it : (): void => {};
 
     it("MG-01, MG-03, MG-04: undoes a purge under a running publisher, and every message keeps its sequence and time", async () => {
       const scene = await sceneOf("PURGED");
@@ -164,7 +163,7 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.consumeAll("worker", 19), [...old.slice(5), ...newer]);
     });
 
-    once("MG-07: finishes a killed merge of a queue, although later deliveries could explain the loss", async () => {
+    it("MG-07: finishes a killed merge of a queue, although later deliveries could explain the loss", async () => {
       const scene = await sceneOf("BUSY", { retention: "workqueue" });
       await createConsumer(scene.nc, "BUSY", { durable_name: "worker" });
       const old = await scene.publish(2);
@@ -182,7 +181,7 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.texts(), [...old, ...newer]);
     });
 
-    once("MG-07: does not take the work of a new queue for that of the lost one", async () => {
+    it("MG-07: does not take the work of a new queue for that of the lost one", async () => {
       const scene = await sceneOf("NEWQUEUE", { retention: "interest" });
       const addWorker = () => createConsumer(scene.nc, "NEWQUEUE", { durable_name: "worker" });
       await addWorker();
@@ -198,7 +197,7 @@ for (const [version, isCluster] of [
       assert.equal((await scene.mergeLatest()).status, "skipped");
     });
 
-    once("leaves the temporary stream of a merge out of backups", async () => {
+    it("leaves the temporary stream of a merge out of backups", async () => {
       const scene = await sceneOf("HELD");
       const placeholder = placeholderOf({ name: "HELD", subjects: ["held.>"] }, nuid.next()) ?? assert.fail();
       await session.api.createStream(placeholder);
@@ -213,7 +212,7 @@ for (const [version, isCluster] of [
       );
     });
 
-    once("fills the gaps of a filtered purge, and a consumer gets only its own subjects", async () => {
+    it("fills the gaps of a filtered purge, and a consumer gets only its own subjects", async () => {
       const scene = await sceneOf("SOME");
       for (const name of ["a", "b"])
         await createConsumer(scene.nc, "SOME", { durable_name: name, filter_subject: `SOME.${name}` });
@@ -247,7 +246,7 @@ for (const [version, isCluster] of [
       assert.deepEqual((await scene.consumeAll("quick", 5)).sort(), [...old.slice(2), ...newer.slice(-2)].sort());
     });
 
-    once("MG-06: names the messages that the limits leave no room for, and keeps every live one", async () => {
+    it("MG-06: names the messages that the limits leave no room for, and keeps every live one", async () => {
       const scene = await sceneOf("FULL", { max_msgs: 12, max_msgs_per_subject: 8 });
       const old = await scene.publish(10);
       await scene.backUp();
@@ -260,7 +259,7 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.texts(), [...old.slice(6), ...newer]);
     });
 
-    once("MG-06: finds no new loss when a stream that the merge has filled makes room", async () => {
+    it("MG-06: finds no new loss when a stream that the merge has filled makes room", async () => {
       const scene = await sceneOf("REFILLED", { max_msgs: 10 });
       await scene.publish(10);
       await scene.backUp();
@@ -270,7 +269,7 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.accidents(), []);
     });
 
-    once("MG-10: puts the live stream back if the backup cannot be read after the deletion", async () => {
+    it("MG-10: puts the live stream back if the backup cannot be read after the deletion", async () => {
       const scene = await sceneOf("ROTS");
       const payload = randomBytes(512 * 1024);
       for (let count = 0; count < 40; count++) await publishOne(scene.nc, { subject: "ROTS.a", payload });
@@ -292,7 +291,7 @@ for (const [version, isCluster] of [
       await scene.publish(1);
     });
 
-    once("keeps both branches of a stream that went back", async () => {
+    it("keeps both branches of a stream that went back", async () => {
       const scene = await sceneOf("BACK");
       const shared = await scene.publish(5);
       await scene.backUp();
@@ -309,7 +308,7 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.texts(), [...shared, ...lost, ...newer]);
     });
 
-    once("undoes a deletion, and then one that comes before the next backup", async () => {
+    it("undoes a deletion, and then one that comes before the next backup", async () => {
       const scene = await sceneOf("TWICE", { storage: "memory" });
       const old = await scene.publish(6);
       await scene.backUp();
@@ -321,7 +320,7 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.texts(), [...old, ...newer]);
     });
 
-    once("MG-08: touches nothing if it is cancelled, or if another process merges", async () => {
+    it("MG-08: touches nothing if it is cancelled, or if another process merges", async () => {
       const scene = await sceneOf("KEPT");
       await scene.publish(6);
       await scene.backUp();

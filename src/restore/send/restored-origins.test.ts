@@ -9,6 +9,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishAll } from "../../../test/support/publish.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import { restoreConfiguration } from "../../account/restore-configuration.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { readConfiguration } from "../../archive/read-configuration.ts";
@@ -113,7 +114,7 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     await reaches(session, "COPY", 30 + state.messages - 20);
   });
 
-  it("V1-78: continues where it was in the configuration layout", async () => {
+  it("V1-78: continues where it was in the configuration layout", widens, async () => {
     await using server = await LocalServer.start({ version: "2.15" });
     await using session = await openTestSession(server.url);
     const { streams } = await readConfiguration(join(home, "account"));
@@ -129,7 +130,7 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     await reaches(session, "COPY", 31);
   });
 
-  it("V1-78: continues where it was if two streams source each other", async () => {
+  it("V1-78: continues where it was if two streams source each other", widens, async () => {
     await using server = await LocalServer.start({ version: "2.15" });
     await using session = await openTestSession(server.url);
     await restore(session, ring);

@@ -20,7 +20,7 @@ const tool = "relight test";
 /** More than two blocks of 8 MiB. A converted archive holds back its last block, and up to 1 MiB of the one before. */
 const mebibytes = 17;
 
-for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
+for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
   describe(`a restore to nats-server ${version} that starts while its archive is being verified`, () => {
     let story: StoryServer;
     let archiveName: string;

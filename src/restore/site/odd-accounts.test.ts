@@ -6,10 +6,10 @@ import { addStream, awaitMessages, infoOf } from "../../../test/support/site/fil
 import { fullAccounts, reserveQuotas } from "../../../test/support/site/full-accounts.ts";
 import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
-import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../test/support/tested-versions.ts";
 
 describe("the restore of a site with odd accounts", () => {
-  for (const version of testedVersions(["2.14", "2.15"], "2.10", "2.11", "2.12")) {
+  for (const version of testedVersions(["2.15"], "2.14", "2.10", "2.11", "2.12")) {
     it(`brings back accounts that have given out their whole quota, on ${version}`, async () => {
       await using story = await SiteStory.start({ version, accounts: fullAccounts() });
       const { site } = story;
@@ -55,7 +55,7 @@ describe("the restore of a site with odd accounts", () => {
 });
 
 describe("what was removed on purpose", () => {
-  it("stays away: a tenant with a leaf node of its own", async () => {
+  it("stays away: a tenant with a leaf node of its own", widens, async () => {
     await using story = await SiteStory.start({ leaf: true, accounts: ["SHOP", { name: "TENANT", leaf: true }] });
     const { site } = story;
     await addStream(site, "SHOP/ORDERS", 2);
@@ -77,7 +77,7 @@ describe("what was removed on purpose", () => {
     }
   });
 
-  it("takes neither the subjects nor the room of its successor in a merge", async () => {
+  it("takes neither the subjects nor the room of its successor in a merge", widens, async () => {
     await using story = await SiteStory.start({ accounts: ["SHOP", { name: "SMALL", jetStream: { streams: 1 } }] });
     const { site } = story;
     for (const path of ["SHOP/KEPT", "SHOP/A_OLD", "SHOP/DROPPED", "SMALL/A_OLD"] as const)

@@ -16,20 +16,20 @@ import {
 } from "../../../test/support/site/fill-site.ts";
 import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
-import { testedCases, widens } from "../../../test/support/tested-versions.ts";
+import { isLong, testedCases, widens } from "../../../test/support/tested-versions.ts";
 
 const accounts = [
   { name: "SHOP", exports: true },
   { name: "AUDIT", importsFrom: ["SHOP"] },
 ];
 /** After the plan, while accounts are pushed, and among the streams. */
-const kills = [{ lines: 1, afterMs: 20 }, { lines: 2 }, { lines: 3, afterMs: 30 }, { lines: 5 }];
+const kills = isLong
+  ? [{ lines: 1, afterMs: 20 }, { lines: 2 }, { lines: 3, afterMs: 30 }, { lines: 5 }]
+  : [{ lines: 2 }, { lines: 5 }];
 
 for (const [version, size, ifExists] of testedCases<readonly [string, 1 | 3, string]>(
-  [
-    ["2.14", 1, "merge"],
-    ["2.15", 1, "fail"],
-  ],
+  [["2.15", 1, "fail"]],
+  ["2.14", 1, "merge"],
   ["2.10", 3, "fail"],
   ["2.15", 3, "fail"],
 )) {

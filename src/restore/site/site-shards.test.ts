@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { addMirror, addSourced, addStream, awaitMessages, publishTo } from "../../../test/support/site/fill-site.ts";
 import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 
 const copies = ["AUDIT/COPY", "AUDIT/ALL"] as const;
 
@@ -37,7 +38,7 @@ describe("a site in shards", () => {
     await isBack();
   });
 
-  for (const mode of ["fail", "merge"]) {
+  for (const mode of testedCases(["fail"], "merge")) {
     it(`comes back although a shard is killed and a backup runs meanwhile (${mode})`, async () => {
       await using story = await start();
       const isBack = await lostSite(story);

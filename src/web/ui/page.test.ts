@@ -14,6 +14,7 @@ import { PageClient } from "../../../test/support/page-client.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { startRelight } from "../../../test/support/relight-process.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import type { StreamDocument } from "../server/api.ts";
 
 describe("the page in a browser", () => {
@@ -240,27 +241,31 @@ describe("the page in a browser", () => {
     assert.deepEqual(server.orders, [{ to: "POST recover", body: { plan: "9a", confirm: ["n3"] } }]);
   });
 
-  it("shows 10,000 streams within a second, scrolls smoothly, and has few of them in the document", async (t) => {
-    // Processor time, as other tests run beside this one.
-    const devtools = await page.context().newCDPSession(page);
-    await devtools.send("Performance.enable", { timeDomain: "threadTicks" });
-    const busyMs = async (): Promise<number> => {
-      const { metrics } = await devtools.send("Performance.getMetrics");
-      return (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN) * 1_000;
-    };
-    await open("", many);
-    await role("heading", /10000 streams/).waitFor();
-    const shownMs = await busyMs();
-    assert.ok((await streams()).length < 120);
-    const before = await busyMs();
-    const { frames, blank } = (await page.evaluate(scrolling)) as { readonly frames: number; readonly blank: number };
-    const frameMs = ((await busyMs()) - before) / frames;
-    t.diagnostic(`${shownMs.toFixed()} ms until the streams were there, ${frameMs.toFixed(1)} ms for each frame`);
-    assert.ok(shownMs < 1_000, `it took ${shownMs} ms`);
-    // A frame of 60 a second has 17 ms. Processors that others use too are slower.
-    assert.ok(frameMs < 40, `each frame took ${frameMs} ms`);
-    assert.equal(blank, 0, "frames without rows");
-  });
+  it(
+    "shows 10,000 streams within a second, scrolls smoothly, and has few of them in the document",
+    widens,
+    async (t) => {
+      // Processor time, as other tests run beside this one.
+      const devtools = await page.context().newCDPSession(page);
+      await devtools.send("Performance.enable", { timeDomain: "threadTicks" });
+      const busyMs = async (): Promise<number> => {
+        const { metrics } = await devtools.send("Performance.getMetrics");
+        return (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN) * 1_000;
+      };
+      await open("", many);
+      await role("heading", /10000 streams/).waitFor();
+      const shownMs = await busyMs();
+      assert.ok((await streams()).length < 120);
+      const before = await busyMs();
+      const { frames, blank } = (await page.evaluate(scrolling)) as { readonly frames: number; readonly blank: number };
+      const frameMs = ((await busyMs()) - before) / frames;
+      t.diagnostic(`${shownMs.toFixed()} ms until the streams were there, ${frameMs.toFixed(1)} ms for each frame`);
+      assert.ok(shownMs < 1_000, `it took ${shownMs} ms`);
+      // A frame of 60 a second has 17 ms. Processors that others use too are slower.
+      assert.ok(frameMs < 40, `each frame took ${frameMs} ms`);
+      assert.equal(blank, 0, "frames without rows");
+    },
+  );
 
   it("says what to do where there is nothing, and where the repository cannot be read", async () => {
     await open("", empty);

@@ -6,6 +6,7 @@ import { assertSameStream } from "../../../../test/support/compare-streams.ts";
 import { fillStream } from "../../../../test/support/fill.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
+import { widens } from "../../../../test/support/tested-versions.ts";
 import { backupAccount } from "../../../backup/account/backup-account.ts";
 import { peerIdOf } from "../../state/peer-id.ts";
 
@@ -59,17 +60,21 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       assert.equal(added.state.messages, before.messages.length + stored.length, "each that was acknowledged, once");
     });
 
-    it("CA-12: are restored after the server was removed by hand and nothing recorded their content", async () => {
-      await using on = await RecoveryCluster.start({ version, size: 4 });
-      await on.fillOneOn("n4", "LOG");
-      await backupAccount(on.session, { directory: on.at("all"), tool: "test" });
-      await on.cluster.wipe("n4");
-      await on.reconnect();
-      await removeByHand(on, "n4");
-      const outcome = await on.recover({}, { backups: [on.at("all")] });
-      assert.equal(outcome.status, "recovered", JSON.stringify([outcome.summary, outcome.left]));
-      assert.equal((await on.session.api.streamInfo("LOG")).state.messages, 400);
-    });
+    it(
+      "CA-12: are restored after the server was removed by hand and nothing recorded their content",
+      widens,
+      async () => {
+        await using on = await RecoveryCluster.start({ version, size: 4 });
+        await on.fillOneOn("n4", "LOG");
+        await backupAccount(on.session, { directory: on.at("all"), tool: "test" });
+        await on.cluster.wipe("n4");
+        await on.reconnect();
+        await removeByHand(on, "n4");
+        const outcome = await on.recover({}, { backups: [on.at("all")] });
+        assert.equal(outcome.status, "recovered", JSON.stringify([outcome.summary, outcome.left]));
+        assert.equal((await on.session.api.streamInfo("LOG")).state.messages, 400);
+      },
+    );
   });
 }
 

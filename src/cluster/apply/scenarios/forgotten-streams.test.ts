@@ -15,7 +15,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { JsApiError, jsRequest } from "../../../../test/support/js-request.ts";
 import { openTestSession } from "../../../../test/support/open-test-session.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
-import { testedVersions } from "../../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../../test/support/tested-versions.ts";
 import { backupAccount } from "../../../backup/account/backup-account.ts";
 import { LocalServer } from "../../../drill/servers/local-server.ts";
 
@@ -37,46 +37,50 @@ async function killAll({ cluster }: RecoveryScene): Promise<void> {
 
 for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`streams that a cluster of ${version} forgets`, () => {
-    it("a single server joins a new cluster and deletes its streams: Relight mentions the backups, and restores the named ones", async () => {
-      const directory = await mkdtemp(join(tmpdir(), "relight-alone-"));
-      await using cleanup = new AsyncDisposableStack();
-      cleanup.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
-      const storeDirectory = join(directory, "store");
-      const alone = await LocalServer.start({ version, name: "n1", systemAccount: true, storeDirectory });
-      cleanup.use(alone);
-      const session = await openTestSession(alone.url);
-      const nc = session.api.connection;
-      for (const name of ["FIRST", "SECOND"]) await loadStream(nc, { name });
-      const contents = [await readStream(nc, "FIRST"), await readStream(nc, "SECOND")];
-      const backup = join(directory, "all");
-      const { results } = await backupAccount(session, { directory: backup, tool: "relight test" });
-      assert.deepEqual(
-        results.map(({ status }) => status),
-        ["backed-up", "backed-up"],
-      );
-      await session[Symbol.asyncDispose]();
-      await alone.terminate("SIGTERM");
-      const node = (name: string) => (name === "n1" ? { storeDirectory } : {});
-      await using scene = await RecoveryScene.start({ version, node });
-      scene.bring(contents, backup);
-      const { total } = await jsRequest<{ total: number }>(await scene.connect(), "STREAM.NAMES");
-      assert.equal(total, 0, "the cluster knows none of them");
-      const home = (stream: string): string => join(storeDirectory, "jetstream", "APP", "streams", stream);
-      // Half a minute after its start, the server deletes streams that the meta group does not know.
-      while (existsSync(home("FIRST")) || existsSync(home("SECOND"))) await sleep(500);
-      const blank = await scene.recover();
-      assert.equal(blank.status, "left", blank.summary);
-      assert.match(
-        blank.plan?.notes.join() ?? "",
-        /neither the cluster nor the ledger knows: FIRST and SECOND\. .*--restore/,
-      );
-      const outcome = await scene.recover({ restore: ["APP/FIRST", "APP/SECOND"] });
-      assertRecovered(outcome);
-      assert.deepEqual(stepsDone(outcome), ["restore:APP/FIRST", "restore:APP/SECOND"]);
-      // The backup is from a single server. From a 2.15 cluster, consumers would resume at their acknowledgement floor.
-      await scene.assertSame("FIRST");
-      await scene.assertSame("SECOND");
-    });
+    it(
+      "a single server joins a new cluster and deletes its streams: Relight mentions the backups, and restores the named ones",
+      widens,
+      async () => {
+        const directory = await mkdtemp(join(tmpdir(), "relight-alone-"));
+        await using cleanup = new AsyncDisposableStack();
+        cleanup.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+        const storeDirectory = join(directory, "store");
+        const alone = await LocalServer.start({ version, name: "n1", systemAccount: true, storeDirectory });
+        cleanup.use(alone);
+        const session = await openTestSession(alone.url);
+        const nc = session.api.connection;
+        for (const name of ["FIRST", "SECOND"]) await loadStream(nc, { name });
+        const contents = [await readStream(nc, "FIRST"), await readStream(nc, "SECOND")];
+        const backup = join(directory, "all");
+        const { results } = await backupAccount(session, { directory: backup, tool: "relight test" });
+        assert.deepEqual(
+          results.map(({ status }) => status),
+          ["backed-up", "backed-up"],
+        );
+        await session[Symbol.asyncDispose]();
+        await alone.terminate("SIGTERM");
+        const node = (name: string) => (name === "n1" ? { storeDirectory } : {});
+        await using scene = await RecoveryScene.start({ version, node });
+        scene.bring(contents, backup);
+        const { total } = await jsRequest<{ total: number }>(await scene.connect(), "STREAM.NAMES");
+        assert.equal(total, 0, "the cluster knows none of them");
+        const home = (stream: string): string => join(storeDirectory, "jetstream", "APP", "streams", stream);
+        // Half a minute after its start, the server deletes streams that the meta group does not know.
+        while (existsSync(home("FIRST")) || existsSync(home("SECOND"))) await sleep(500);
+        const blank = await scene.recover();
+        assert.equal(blank.status, "left", blank.summary);
+        assert.match(
+          blank.plan?.notes.join() ?? "",
+          /neither the cluster nor the ledger knows: FIRST and SECOND\. .*--restore/,
+        );
+        const outcome = await scene.recover({ restore: ["APP/FIRST", "APP/SECOND"] });
+        assertRecovered(outcome);
+        assert.deepEqual(stepsDone(outcome), ["restore:APP/FIRST", "restore:APP/SECOND"]);
+        // The backup is from a single server. From a 2.15 cluster, consumers would resume at their acknowledgement floor.
+        await scene.assertSame("FIRST");
+        await scene.assertSame("SECOND");
+      },
+    );
 
     it("all nodes are killed at once: nothing is forgotten, and missing streams are restored if they are named", async () => {
       await using scene = await RecoveryScene.start({ version });

@@ -8,6 +8,7 @@ import { scenarioVersions } from "../../../../test/support/cluster-harness/scena
 import { restoreStreams } from "../../../../test/support/flat-restores.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
+import { widens } from "../../../../test/support/tested-versions.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { directorySources } from "../../../source/directory-source.ts";
 import { recoveryPlaces } from "../../ledger/find-ledger-path.ts";
@@ -43,7 +44,7 @@ for (const version of scenarioVersions(["2.15"], ["2.15"])) {
       await scene.assertSame("ONE");
     });
 
-    it("the quorum is also lowered while a publisher never pauses", async (t) => {
+    it("the quorum is also lowered while a publisher never pauses", widens, async (t) => {
       await using scene = await RecoveryScene.start({ version });
       const { dead } = await loseTwo(scene);
       const nc = await scene.connect();

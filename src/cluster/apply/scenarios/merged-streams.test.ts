@@ -11,7 +11,7 @@ import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
 import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
-import { testedCases, testedVersions } from "../../../../test/support/tested-versions.ts";
+import { testedCases, testedVersions, widens } from "../../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { watchedStore } from "../../../../test/support/watched-store.ts";
 import { backupToRepository } from "../../../backup/repository/backup-to-repository.ts";
@@ -104,50 +104,54 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       });
     }
 
-    it("CA-20: goes on if a controller creates a stream again, and the repository can only be read", async () => {
-      await using on = await RecoveryCluster.start({ version, size: 3 });
-      const { scenes, texts, publish, assertAll } = await goodDay(on, ["STUB", "USED", "GONE"]);
-      const [stub, used, gone] = scenes as [UndoScene, UndoScene, UndoScene];
-      await stub.createAgain();
-      await used.createAgain();
-      await publish(used, 20);
-      await on.session.api.deleteStream("GONE");
-      const store = watchedStore(new DiskStore(on.at("repository")), ({ kind }, work) =>
-        kind === "put" || kind === "delete" ? Promise.reject(new RelightError("FILE_SYSTEM", "read-only")) : work(),
-      );
-      const controlled = new Set([stub, used]);
-      const stops = new Map<UndoScene, ReturnType<UndoScene["keepPublishing"]>>();
-      let isOver = false;
-      const controller = (async () => {
-        for (let round = 0; !isOver && round < 5_000; round++, await sleep(100)) {
-          for (const scene of controlled) {
-            const config = { name: scene.name, subjects: [`${scene.name}.>`] };
-            const exists = await on.session.api.findStream(scene.name).catch(() => true);
-            if (exists) continue;
-            await on.nc.request(`$JS.API.STREAM.CREATE.${scene.name}`, JSON.stringify(config)).catch(() => {});
-            if (!stops.has(scene)) stops.set(scene, scene.keepPublishing());
+    it(
+      "CA-20: goes on if a controller creates a stream again, and the repository can only be read",
+      widens,
+      async () => {
+        await using on = await RecoveryCluster.start({ version, size: 3 });
+        const { scenes, texts, publish, assertAll } = await goodDay(on, ["STUB", "USED", "GONE"]);
+        const [stub, used, gone] = scenes as [UndoScene, UndoScene, UndoScene];
+        await stub.createAgain();
+        await used.createAgain();
+        await publish(used, 20);
+        await on.session.api.deleteStream("GONE");
+        const store = watchedStore(new DiskStore(on.at("repository")), ({ kind }, work) =>
+          kind === "put" || kind === "delete" ? Promise.reject(new RelightError("FILE_SYSTEM", "read-only")) : work(),
+        );
+        const controlled = new Set([stub, used]);
+        const stops = new Map<UndoScene, ReturnType<UndoScene["keepPublishing"]>>();
+        let isOver = false;
+        const controller = (async () => {
+          for (let round = 0; !isOver && round < 5_000; round++, await sleep(100)) {
+            for (const scene of controlled) {
+              const config = { name: scene.name, subjects: [`${scene.name}.>`] };
+              const exists = await on.session.api.findStream(scene.name).catch(() => true);
+              if (exists) continue;
+              await on.nc.request(`$JS.API.STREAM.CREATE.${scene.name}`, JSON.stringify(config)).catch(() => {});
+              if (!stops.has(scene)) stops.set(scene, scene.keepPublishing());
+            }
           }
-        }
-      })();
-      const outcome = await on
-        .recover(
-          { restore: scenes.map(({ name }) => `APP/${name}`) },
-          { repository: await Repository.open(store, {}) },
-          {
-            onEvent: (event) =>
-              void (event.kind === "step-begun" && event.step.id === "restore:APP/GONE" && controlled.add(gone)),
-          },
-        )
-        .finally(async () => {
-          isOver = true;
-          await controller;
-          for (const [scene, stop] of stops) texts.get(scene)?.push(...(await stop()).map(textOf));
-        });
-      assert.equal(outcome.status, "recovered", told(outcome));
-      assert.ok((texts.get(stub)?.length ?? 0) > 100, "the controller's stream took messages");
-      await assertAll();
-      assert.ok(madeBackups(on).some((name) => name.startsWith("USED.meanwhile-")));
-    });
+        })();
+        const outcome = await on
+          .recover(
+            { restore: scenes.map(({ name }) => `APP/${name}`) },
+            { repository: await Repository.open(store, {}) },
+            {
+              onEvent: (event) =>
+                void (event.kind === "step-begun" && event.step.id === "restore:APP/GONE" && controlled.add(gone)),
+            },
+          )
+          .finally(async () => {
+            isOver = true;
+            await controller;
+            for (const [scene, stop] of stops) texts.get(scene)?.push(...(await stop()).map(textOf));
+          });
+        assert.equal(outcome.status, "recovered", told(outcome));
+        assert.ok((texts.get(stub)?.length ?? 0) > 100, "the controller's stream took messages");
+        await assertAll();
+        assert.ok(madeBackups(on).some((name) => name.startsWith("USED.meanwhile-")));
+      },
+    );
 
     it("CA-21: takes the 30 messages that only a mirror has, and the mirror follows", async () => {
       await using on = await RecoveryCluster.start({ version, size: 4 });
@@ -172,7 +176,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
     });
 
     for (const from of testedCases(["a repository"], "a directory")) {
-      it(`CA-01: takes messages again after a kill in the middle of a merge from ${from}`, async () => {
+      it(`CA-01: takes messages again after a kill in the middle of a merge from ${from}`, widens, async () => {
         await using on = await RecoveryCluster.start({ version, size: 4 });
         const { repository, texts } = await goodDay(on, ["ORDERS"]);
         const [home = ""] = await on.homes("ORDERS");

@@ -8,6 +8,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { publishOne } from "../../../../test/support/publish.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
+import { widens } from "../../../../test/support/tested-versions.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 
 describe("a recovery during which more goes wrong", () => {
@@ -93,55 +94,59 @@ describe("a recovery during which more goes wrong", () => {
     await eventually(async () => assert.equal((await on.session.api.streamInfo("COPY")).state.last_seq, 401));
   });
 
-  it("CA-09, 2.15: the meta leader dies when it is asked for a removal: the next leader is asked again", async () => {
-    await using on = await RecoveryCluster.start({ version: "2.15", size: 5 });
-    const homes = await on.fillReplicated("ORDERS", 3);
-    const [victim = ""] = homes;
-    const leader = ["n1", "n2", "n3", "n4", "n5"].find((name) => !homes.includes(name)) ?? assert.fail();
-    await on.fillOneOn(victim, "ONE");
-    const leads = async (): Promise<boolean> => {
-      const { meta } = await on.probe();
-      return "leader" in meta && meta.leader === leader;
-    };
-    // The request may be refused, and another server may win.
-    await eventually(async () => {
-      if (await leads()) return;
-      await on.system.request("$JS.API.META.LEADER.STEPDOWN", JSON.stringify({ placement: { preferred: leader } }));
-      assert.fail(`${leader} does not lead yet`);
-    }, 3_000);
-    await on.goodDay();
-    const before = await on.contents("ORDERS", "ONE");
-    await on.cluster.wipe(victim);
-    await on.reconnect();
-    await on.elected("ORDERS");
-    assert.ok(await leads());
+  it(
+    "CA-09, 2.15: the meta leader dies when it is asked for a removal: the next leader is asked again",
+    widens,
+    async () => {
+      await using on = await RecoveryCluster.start({ version: "2.15", size: 5 });
+      const homes = await on.fillReplicated("ORDERS", 3);
+      const [victim = ""] = homes;
+      const leader = ["n1", "n2", "n3", "n4", "n5"].find((name) => !homes.includes(name)) ?? assert.fail();
+      await on.fillOneOn(victim, "ONE");
+      const leads = async (): Promise<boolean> => {
+        const { meta } = await on.probe();
+        return "leader" in meta && meta.leader === leader;
+      };
+      // The request may be refused, and another server may win.
+      await eventually(async () => {
+        if (await leads()) return;
+        await on.system.request("$JS.API.META.LEADER.STEPDOWN", JSON.stringify({ placement: { preferred: leader } }));
+        assert.fail(`${leader} does not lead yet`);
+      }, 3_000);
+      await on.goodDay();
+      const before = await on.contents("ORDERS", "ONE");
+      await on.cluster.wipe(victim);
+      await on.reconnect();
+      await on.elected("ORDERS");
+      assert.ok(await leads());
 
-    const trouble: Promise<unknown>[] = [];
-    const changes: string[] = [];
-    const outcome = await on.recover(
-      { gone: [victim] },
-      { backups: [on.at("all")], maxWaitMs: 120_000 },
-      {
-        onEvent: (event) => {
-          showEvent(event);
-          if (event.kind === "changed") changes.push(...event.changes);
-          const removal = event.kind === "step-begun" && event.step.id === `peer-remove:${victim}`;
-          if (removal && trouble.length === 0) trouble.push(on.cluster.node(leader).kill());
-          if (event.kind === "step-ended" && event.step.id === "restore:APP/ONE" && trouble.length === 1) {
-            trouble.push(on.cluster.node(leader).launch());
-          }
+      const trouble: Promise<unknown>[] = [];
+      const changes: string[] = [];
+      const outcome = await on.recover(
+        { gone: [victim] },
+        { backups: [on.at("all")], maxWaitMs: 120_000 },
+        {
+          onEvent: (event) => {
+            showEvent(event);
+            if (event.kind === "changed") changes.push(...event.changes);
+            const removal = event.kind === "step-begun" && event.step.id === `peer-remove:${victim}`;
+            if (removal && trouble.length === 0) trouble.push(on.cluster.node(leader).kill());
+            if (event.kind === "step-ended" && event.step.id === "restore:APP/ONE" && trouble.length === 1) {
+              trouble.push(on.cluster.node(leader).launch());
+            }
+          },
         },
-      },
-    );
-    await Promise.all(trouble);
-    assertRecovered(outcome);
-    // Either the same request reached the next leader, or the first failure said nothing about the step.
-    const removals = outcome.steps.filter(({ kind }) => kind === "peer-remove").map(({ state }) => state);
-    assert.ok(["done", "unknown,done"].includes(removals.join()), removals.join());
-    if (removals.length > 1) assert.match(changes.join(), new RegExp(`${leader} no longer answers`));
-    const after = await on.contents("ORDERS", "ONE");
-    for (const [index, stream] of before.entries()) {
-      assertSameStream(stream, after[index] ?? assert.fail(), { rolledBackToAckFloor: stream.name !== "ORDERS" });
-    }
-  });
+      );
+      await Promise.all(trouble);
+      assertRecovered(outcome);
+      // Either the same request reached the next leader, or the first failure said nothing about the step.
+      const removals = outcome.steps.filter(({ kind }) => kind === "peer-remove").map(({ state }) => state);
+      assert.ok(["done", "unknown,done"].includes(removals.join()), removals.join());
+      if (removals.length > 1) assert.match(changes.join(), new RegExp(`${leader} no longer answers`));
+      const after = await on.contents("ORDERS", "ONE");
+      for (const [index, stream] of before.entries()) {
+        assertSameStream(stream, after[index] ?? assert.fail(), { rolledBackToAckFloor: stream.name !== "ORDERS" });
+      }
+    },
+  );
 });

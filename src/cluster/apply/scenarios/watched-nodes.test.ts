@@ -10,7 +10,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { pauseServer, resumeServer } from "../../../../test/support/server-signals.ts";
-import { testedVersions } from "../../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../../test/support/tested-versions.ts";
 import { WatchProcess } from "../../../../test/support/watch-process.ts";
 
 const quick = ["--interval", "1s", "--auto", "--json"];
@@ -88,28 +88,32 @@ for (const version of testedVersions(["2.15"], "2.10")) {
   });
 }
 
-it("an automatic watch restores a lost stream from a backup that reached the repository after its start", async () => {
-  await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
-  const repository = ["-r", on.at("repository"), "--password-file", on.at("password")];
-  const relight = async (...words: readonly string[]): Promise<void> => {
-    const { code, stderr } = await runRelight(on.directory, [...words, ...repository]);
-    assert.equal(code, 0, stderr);
-  };
-  const { url } = on.cluster.node("n1");
-  await writeFile(on.at("password"), "secret");
-  await relight("init");
-  await on.fillOneOn("n4", "ONE");
-  const [before = assert.fail()] = await on.contents("ONE");
-  await using watch = WatchProcess.start(on, [...quick, "--gone-after", "15s", ...repository], {
-    ledger: on.at("watch.json"),
-    url,
-  });
-  await watch.remembers("ONE");
-  await relight("backup", "--server", url);
-  await on.cluster.node("n4").kill();
-  const { recovery } = await watch.line("acted", undefined);
-  assert.equal(recovery?.status, "recovered", JSON.stringify(recovery?.left));
-  assert.equal((await watch.stop()).code, 0);
-  await on.reconnect();
-  assertSameStream(before, (await on.contents("ONE"))[0] ?? assert.fail(), { rolledBackToAckFloor: true });
-});
+it(
+  "an automatic watch restores a lost stream from a backup that reached the repository after its start",
+  widens,
+  async () => {
+    await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+    const repository = ["-r", on.at("repository"), "--password-file", on.at("password")];
+    const relight = async (...words: readonly string[]): Promise<void> => {
+      const { code, stderr } = await runRelight(on.directory, [...words, ...repository]);
+      assert.equal(code, 0, stderr);
+    };
+    const { url } = on.cluster.node("n1");
+    await writeFile(on.at("password"), "secret");
+    await relight("init");
+    await on.fillOneOn("n4", "ONE");
+    const [before = assert.fail()] = await on.contents("ONE");
+    await using watch = WatchProcess.start(on, [...quick, "--gone-after", "15s", ...repository], {
+      ledger: on.at("watch.json"),
+      url,
+    });
+    await watch.remembers("ONE");
+    await relight("backup", "--server", url);
+    await on.cluster.node("n4").kill();
+    const { recovery } = await watch.line("acted", undefined);
+    assert.equal(recovery?.status, "recovered", JSON.stringify(recovery?.left));
+    assert.equal((await watch.stop()).code, 0);
+    await on.reconnect();
+    assertSameStream(before, (await on.contents("ONE"))[0] ?? assert.fail(), { rolledBackToAckFloor: true });
+  },
+);

@@ -6,6 +6,7 @@ import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
 import { SleeplessClock, TestClock } from "../../../../test/support/test-clock.ts";
+import { isLong } from "../../../../test/support/tested-versions.ts";
 import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import { forgetSnapshots } from "../../retention/forget.ts";
 import { pruneRepository } from "../../retention/prune.ts";
@@ -62,8 +63,10 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
       ["busy for a while", busyForAWhile],
       ["lists that lag behind", () => () => undefined, 3],
     ];
+    // The tests above already give the store each fault.
+    const chosen = troubles.filter(([name]) => isLong || name === "lost" || name === "lists that lag behind");
     const places = await Promise.all(
-      troubles.map(async ([trouble, faultOf, listedLate = 0]) => {
+      chosen.map(async ([trouble, faultOf, listedLate = 0]) => {
         const server = resources.use(await UnrulyS3.start());
         server.listedLate = listedLate;
         const clock = new SleeplessClock();

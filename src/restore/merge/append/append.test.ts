@@ -9,7 +9,7 @@ import type { Published } from "../../../../test/support/kills/run-watched.ts";
 import { publishOne } from "../../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../../test/support/pull.ts";
 import { createConsumer, purgeStream } from "../../../../test/support/stream-setup.ts";
-import { testedCases } from "../../../../test/support/tested-versions.ts";
+import { testedCases, widens } from "../../../../test/support/tested-versions.ts";
 import { UndoStage } from "../../../../test/support/undo-stage.ts";
 import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
 import { held } from "../../../jetstream/held-consumer.ts";
@@ -86,7 +86,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await stage.expect(0, "backup", "A");
     });
 
-    it("creates the lost consumers that need no position, and names the others", async () => {
+    it("creates the lost consumers that need no position, and names the others", widens, async () => {
       await stage.create("LOST");
       await createConsumer(stage.nc, "LOST", { durable_name: "all" });
       await createConsumer(stage.nc, "LOST", { durable_name: "fresh", deliver_policy: "new" });
@@ -103,40 +103,48 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.LOST.all")).num_pending, 8));
     });
 
-    it("creates a consumer with its own settings, although the backup has it as a swap has held it", async () => {
-      const own = { durable_name: "work", description: "mine", inactive_threshold: 3600e9 };
-      await stage.create("WAS_HELD");
-      await createConsumer(stage.nc, "WAS_HELD", held(own, 7200e9));
-      await stage.publish("WAS_HELD.old", "old", 2);
-      await stage.expect(16, "backup", "WAS_HELD");
-      await jsRequest(stage.nc, "STREAM.DELETE.WAS_HELD");
-      await stage.create("WAS_HELD");
-      await stage.publish("WAS_HELD.new", "new", 1);
-      assert.match(
-        await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes"),
-        /deletes consumer "work" after 60 min/,
-      );
-      const { config } = await eventually(() => jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.WAS_HELD.work"));
-      assert.partialDeepStrictEqual(config, own);
-      assert.equal(config.max_expires, undefined);
-    });
+    it(
+      "creates a consumer with its own settings, although the backup has it as a swap has held it",
+      widens,
+      async () => {
+        const own = { durable_name: "work", description: "mine", inactive_threshold: 3600e9 };
+        await stage.create("WAS_HELD");
+        await createConsumer(stage.nc, "WAS_HELD", held(own, 7200e9));
+        await stage.publish("WAS_HELD.old", "old", 2);
+        await stage.expect(16, "backup", "WAS_HELD");
+        await jsRequest(stage.nc, "STREAM.DELETE.WAS_HELD");
+        await stage.create("WAS_HELD");
+        await stage.publish("WAS_HELD.new", "new", 1);
+        assert.match(
+          await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes"),
+          /deletes consumer "work" after 60 min/,
+        );
+        const { config } = await eventually(() => jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.WAS_HELD.work"));
+        assert.partialDeepStrictEqual(config, own);
+        assert.equal(config.max_expires, undefined);
+      },
+    );
 
-    it("counts the repeats of a consumer that is newer than the backup, or has a gap in its acknowledgements", async () => {
-      await stage.create("TWICE", { storage: "memory" });
-      const read = async (name: string, left: number): Promise<void> => {
-        await createConsumer(stage.nc, "TWICE", { durable_name: name });
-        await answer(stage.nc, (await fetchMessages(stage.nc, "TWICE", name, 10)).slice(left));
-      };
-      await stage.publish("TWICE.old", "old", 10);
-      await stage.publish("TWICE.stays", "stays", 1);
-      await read("gap", 1);
-      await stage.expect(0, "backup", "TWICE");
-      await read("newer", 0);
-      await purgeStream(stage.nc, "TWICE", { filter: "TWICE.old" });
-      const said = await stage.expect(0, ...append("TWICE"), "--dry-run");
-      assert.match(said, /"gap" .*up to (9|10) messages twice/);
-      assert.match(said, /"newer" .*up to 10 messages twice/);
-    });
+    it(
+      "counts the repeats of a consumer that is newer than the backup, or has a gap in its acknowledgements",
+      widens,
+      async () => {
+        await stage.create("TWICE", { storage: "memory" });
+        const read = async (name: string, left: number): Promise<void> => {
+          await createConsumer(stage.nc, "TWICE", { durable_name: name });
+          await answer(stage.nc, (await fetchMessages(stage.nc, "TWICE", name, 10)).slice(left));
+        };
+        await stage.publish("TWICE.old", "old", 10);
+        await stage.publish("TWICE.stays", "stays", 1);
+        await read("gap", 1);
+        await stage.expect(0, "backup", "TWICE");
+        await read("newer", 0);
+        await purgeStream(stage.nc, "TWICE", { filter: "TWICE.old" });
+        const said = await stage.expect(0, ...append("TWICE"), "--dry-run");
+        assert.match(said, /"gap" .*up to (9|10) messages twice/);
+        assert.match(said, /"newer" .*up to 10 messages twice/);
+      },
+    );
 
     it("MG-36: adds nothing twice after a kill, a second run, or a later swap", async () => {
       const old = await purged("B", 1_500);
@@ -151,7 +159,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await expectNoReceipts();
     });
 
-    it("MG-36: brings back what was appended and lost again", async () => {
+    it("MG-36: brings back what was appended and lost again", widens, async () => {
       const old = await purged("C", 20);
       await stage.expect(0, ...append("C"));
       await purgeStream(stage.nc, "C");
@@ -182,7 +190,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       assert.deepEqual(worker.got, [...fresh, ...old]);
     });
 
-    it("MG-36: adds each message once if two users append who cannot hear each other", async () => {
+    it("MG-36: adds each message once if two users append who cannot hear each other", widens, async () => {
       const old = await purged("D", 3_000, { duplicate_window: 120e9 });
       const runs = await Promise.all(["_A", "_B"].map((prefix) => stage.run(...append("D"), "--inbox-prefix", prefix)));
       for (const { code, said } of runs) assert.ok(code === 0 || code === 11, said);
@@ -190,7 +198,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       assert.equal(await countOf("D"), old.length);
     });
 
-    it("MG-36: finds the appended messages themselves if the backup is a directory", async () => {
+    it("MG-36: finds the appended messages themselves if the backup is a directory", widens, async () => {
       await stage.create("E", { duplicate_window });
       const old = await stage.publish("E.old", "old", 20);
       await stage.expect(0, "stream", "backup", "E", stage.path("E"));

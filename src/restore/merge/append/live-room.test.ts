@@ -4,6 +4,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../../../test/support/stream-setup.ts";
+import { isLong, widens } from "../../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { admit } from "./live-room.ts";
@@ -18,7 +19,7 @@ describe("an append to a stream that changes while the plan is shown", () => {
   after(() => story[Symbol.asyncDispose]());
   const sceneOf = (name: string): UndoScene => new UndoScene(name, story.server.session, story.repository);
 
-  it("MG-50: an interest stream gets nothing once a consumer that the plan has named is gone", async () => {
+  it("MG-50: an interest stream gets nothing once a consumer that the plan has named is gone", widens, async () => {
     const scene = await sceneOf("WANTED").create({ retention: "interest" });
     await createConsumer(scene.nc, "WANTED", { durable_name: "work" });
     await scene.publish(5);
@@ -30,7 +31,7 @@ describe("an append to a stream that changes while the plan is shown", () => {
     assert.equal((await story.server.session.api.streamInfo("WANTED")).state.last_seq, 5);
   });
 
-  for (const [limit, most] of Object.entries({ max_msgs: 20, max_bytes: 900 })) {
+  for (const [limit, most] of Object.entries({ max_msgs: 20, max_bytes: 900 }).slice(0, isLong ? undefined : 1)) {
     it(`MG-50: a swap pushes no live message beyond ${limit} either`, async () => {
       const name = `swap_${limit}`;
       const scene = await sceneOf(name).create({ [limit]: most });
@@ -53,7 +54,10 @@ describe("an append to a stream that changes while the plan is shown", () => {
     });
   }
 
-  for (const [limit, most] of Object.entries({ max_msgs: 100, max_msgs_per_subject: 50, max_bytes: 22_000 })) {
+  for (const [limit, most] of Object.entries({ max_msgs: 100, max_msgs_per_subject: 50, max_bytes: 22_000 }).slice(
+    0,
+    isLong ? undefined : 1,
+  )) {
     it(`MG-50: pushes no live message beyond ${limit}, and saves those first`, async () => {
       const scene = await sceneOf(limit).create({ [limit]: most });
       await scene.publish(80);
@@ -74,7 +78,7 @@ describe("an append to a stream that changes while the plan is shown", () => {
     });
   }
 
-  it("MG-50: names a copy that it has filled before it stopped", async () => {
+  it("MG-50: names a copy that it has filled before it stopped", widens, async () => {
     const scene = await sceneOf("HALF").create({ max_msgs: 100 });
     await scene.publish(80);
     await scene.backUp();

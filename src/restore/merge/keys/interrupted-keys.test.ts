@@ -7,7 +7,7 @@ import { bucketBackup, thisMoment } from "../../../../test/support/keys-story.ts
 import { publishAll } from "../../../../test/support/publish.ts";
 import { StoryCluster } from "../../../../test/support/story-cluster.ts";
 import { StoryServer } from "../../../../test/support/story-server.ts";
-import { testedVersions } from "../../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../../test/support/tested-versions.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { KeysOutcome } from "../../plan/keys-plan.ts";
 import { executeKeys } from "./execute-keys.ts";
@@ -59,7 +59,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.deepEqual(await store.orphans(), []);
     });
 
-    it("goes on when the bucket gets another leader", async () => {
+    it("goes on when the bucket gets another leader", widens, async () => {
       await using story = await StoryCluster.start(version);
       const { api } = story.session;
       const kv = await RawBucket.create(api.connection, "r3", { num_replicas: 3 });

@@ -9,7 +9,7 @@ import { type ExecutedKeys, executeKeys } from "./execute-keys.ts";
 import { type KeysOptions, type PreparedKeys, prepareKeys } from "./prepare-keys.ts";
 import type { BucketBackup } from "./read-contents.ts";
 
-for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2.14")) {
+for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.11", "2.12", "2.14")) {
   describe(`old objects in a live object store on ${version}`, () => {
     let story: StoryServer;
     before(async () => {

@@ -12,7 +12,7 @@ import { readStream, type StreamContents } from "../../../../test/support/read-s
 import { StoryServer } from "../../../../test/support/story-server.ts";
 import { versionAtLeast } from "../../../../test/support/stream-info.ts";
 import { createConsumer, createStream, deleteMessage, purgeStream } from "../../../../test/support/stream-setup.ts";
-import { isLong, testedVersions } from "../../../../test/support/tested-versions.ts";
+import { isLong, testedVersions, widens } from "../../../../test/support/tested-versions.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import { directorySources } from "../../../source/directory-source.ts";
@@ -264,7 +264,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       await story.session.api.deleteStream("PLACE");
     });
 
-    it("is restored whole if it has many messages", async (t) => {
+    it("is restored whole if it has many messages", widens, async (t) => {
       await createStream(story.nc, { name: "MANY", subjects: ["many.>"], storage: "memory" });
       const subjects = ["many.a", "many.b", "many.c"];
       await fillStream(story.nc, "MANY", { messages: many, size: 256, kind: "json", subjects });

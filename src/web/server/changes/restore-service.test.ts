@@ -9,6 +9,7 @@ import { publishAll } from "../../../../test/support/publish.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
+import { widens } from "../../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { guardedStore, readOnlyStore } from "../../../repository/store/guarded-store.ts";
 import type {
@@ -92,7 +93,7 @@ describe("a restore on the page", () => {
     assert.deepEqual(readdirSync(server.path("state/relight/owed")), []);
   });
 
-  it("lists a deleted consumer without an alarm, and puts it back", async () => {
+  it("lists a deleted consumer without an alarm, and puts it back", widens, async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { server } = story;
     process.env.XDG_STATE_HOME = server.path("state");
@@ -147,7 +148,7 @@ describe("a restore on the page", () => {
     assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 42);
   });
 
-  it("leaves a key deleted that was deleted after the loss, as the command does", async () => {
+  it("leaves a key deleted that was deleted after the loss, as the command does", widens, async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { nc } = story.server;
     process.env.XDG_STATE_HOME = story.server.path("state");
@@ -232,7 +233,7 @@ describe("a restore on the page", () => {
     assert.deepEqual(tried, []);
   });
 
-  it("replaces several streams in one run, as they were at a moment", async () => {
+  it("replaces several streams in one run, as they were at a moment", widens, async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { server } = story;
     process.env.XDG_STATE_HOME = server.path("state");
