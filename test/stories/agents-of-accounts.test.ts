@@ -9,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { type RelightRun, runRelight } from "../support/relight-process.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { TestSite } from "../support/site/test-site.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { widens } from "../support/tested-versions.ts";
 
 /** A server with two accounts that have a stream, and one without. Each has a context. */
 async function twoAccounts() {
@@ -52,7 +52,7 @@ describe("several accounts of one site", { concurrency: true }, () => {
     assert.match(values, /context-2\.json=\S+BANK\.json.*- context\.json\s+- context-2\.json/s);
   });
 
-  it("raise an alarm if each has its own agent, of which only one works", async () => {
+  it("raise an alarm if each has its own agent, of which only one works", widens, async () => {
     await using accounts = await twoAccounts();
     const { at, run, home, fileFor } = accounts;
     assert.equal((await run("init", "--no-encryption", "-r", at("backups"))).code, 0);
@@ -85,7 +85,7 @@ describe("several accounts of one site", { concurrency: true }, () => {
     await first.says("alarm-ended", /no agent backs up/);
   });
 
-  it("raise an alarm if only one shard has the second account", { skip: !isLong && "npm run test:full" }, async () => {
+  it("raise an alarm if only one shard has the second account", widens, async () => {
     await using accounts = await twoAccounts();
     const { at, run, home, fileFor, site } = accounts;
     // The account's key decides the shard of a stream, so one of many must be the other shard's.

@@ -13,6 +13,7 @@ import { eventually } from "../support/eventually.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { pasteIntoShell, type RelightRun, runRelight, startRelight, summaryOf } from "../support/relight-process.ts";
 import { numbered, type Place, SharedRepository, write } from "../support/sites.ts";
+import { widens } from "../support/tested-versions.ts";
 
 const settingsOf = (
   shared: SharedRepository,
@@ -97,7 +98,7 @@ describe("agents of two sites in one repository", () => {
     ]);
   });
 
-  it("ST-33: the agent of an old host backs it up apart, and both agents have the one alarm", async () => {
+  it("ST-33: the agent of an old host backs it up apart, and both agents have the one alarm", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];
     await write(east.url, ["order"]);
@@ -139,7 +140,7 @@ describe("agents of two sites in one repository", () => {
     assert.deepEqual((await shared.json<"snapshots">(undefined, "snapshots --site eu")).snapshots.length, 1);
   });
 
-  it("ST-32: the agent of dead servers that a site has left leaves the site to the new agent", async () => {
+  it("ST-32: the agent of dead servers that a site has left leaves the site to the new agent", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];
     await write(east.url, numbered("real", 20));
@@ -158,22 +159,26 @@ describe("agents of two sites in one repository", () => {
     await shared.ends(0, undefined, "status --site prod");
   });
 
-  it("ST-32: a follower that reconnects to a copy of its site stores none of that one's messages in it", async () => {
-    await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
-    await write(prod.url, numbered("real", 20));
-    await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, prod));
-    await agent.says("following");
-    await shared.ends(0, staging, "restore latest");
-    await write(staging.url, ["TEST"]);
-    await shared.backUp(staging, "--site staging");
-    await staging[Symbol.asyncDispose]();
-    await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
-    await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
-    assert.deepEqual(await shared.stored("prod"), numbered("real", 20));
-  });
+  it(
+    "ST-32: a follower that reconnects to a copy of its site stores none of that one's messages in it",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+      await write(prod.url, numbered("real", 20));
+      await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, prod));
+      await agent.says("following");
+      await shared.ends(0, staging, "restore latest");
+      await write(staging.url, ["TEST"]);
+      await shared.backUp(staging, "--site staging");
+      await staging[Symbol.asyncDispose]();
+      await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
+      await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
+      assert.deepEqual(await shared.stored("prod"), numbered("real", 20));
+    },
+  );
 
-  it("ST-32: a backup that is reconnected to another site writes no snapshot", async ({ mock }) => {
+  it("ST-32: a backup that is reconnected to another site writes no snapshot", widens, async ({ mock }) => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
     await write(prod.url, numbered("real", 20));

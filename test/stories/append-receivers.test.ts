@@ -8,6 +8,7 @@ import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { purged } from "../support/purged-stream.ts";
 import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 describe("an append that other streams store too", () => {
@@ -38,19 +39,23 @@ describe("an append that other streams store too", () => {
     await stage.expect(0, "undo", "S", "--append", "--yes");
   });
 
-  it("MG-50: is refused if a copy keeps only last values, and is not blamed for a copy that gets none of it", async () => {
-    await using stage = await UndoStage.start({ version: "2.15" });
-    await purged(stage, "S");
-    const copyOf = (filter_subject: string) => ({ mirror: { name: "S", filter_subject }, max_msgs_per_subject: 1 });
-    await createStream(stage.nc, { name: "LAST", ...copyOf("S.old") });
-    await createStream(stage.nc, { name: "BEATS", sources: [{ name: "S", filter_subject: "S.beat" }], max_msgs: 1 });
-    for (const subject of ["S.old", "S.beat"]) await stage.publish(subject, "new", 1);
-    await eventually(async () => assert.equal((await stage.info("LAST")).state.messages, 1));
-    assert.match(await stage.expect(1, "undo", "S", "--append", "--yes"), /"LAST" gets them too, and keeps one/);
-    await jsRequest(stage.nc, "STREAM.DELETE.LAST");
-    stage.nc.subscribe("S.old", { callback: () => stage.nc.publish("S.beat", "new") });
-    assert.doesNotMatch(await stage.expect(0, "undo", "S", "--append", "--yes"), /BEATS/);
-  });
+  it(
+    "MG-50: is refused if a copy keeps only last values, and is not blamed for a copy that gets none of it",
+    widens,
+    async () => {
+      await using stage = await UndoStage.start({ version: "2.15" });
+      await purged(stage, "S");
+      const copyOf = (filter_subject: string) => ({ mirror: { name: "S", filter_subject }, max_msgs_per_subject: 1 });
+      await createStream(stage.nc, { name: "LAST", ...copyOf("S.old") });
+      await createStream(stage.nc, { name: "BEATS", sources: [{ name: "S", filter_subject: "S.beat" }], max_msgs: 1 });
+      for (const subject of ["S.old", "S.beat"]) await stage.publish(subject, "new", 1);
+      await eventually(async () => assert.equal((await stage.info("LAST")).state.messages, 1));
+      assert.match(await stage.expect(1, "undo", "S", "--append", "--yes"), /"LAST" gets them too, and keeps one/);
+      await jsRequest(stage.nc, "STREAM.DELETE.LAST");
+      stage.nc.subscribe("S.old", { callback: () => stage.nc.publish("S.beat", "new") });
+      assert.doesNotMatch(await stage.expect(0, "undo", "S", "--append", "--yes"), /BEATS/);
+    },
+  );
 });
 
 it("MG-50: a second undo after an append does not repeat the live jobs that were done", async () => {
@@ -71,29 +76,33 @@ it("MG-50: a second undo after an append does not repeat the live jobs that were
   assert.equal((await stage.info("JOBS")).state.last_seq, 12);
 });
 
-it("MG-47: the undo of a bucket takes later values from a mirror, and names a source with some and a mirror that skips writes", async () => {
-  await using stage = await UndoStage.start({ version: "2.15" });
-  const bucket = await RawBucket.create(stage.nc, "conf", {});
-  await createStream(stage.nc, { name: "KV_far", mirror: { name: bucket.stream }, allow_rollup_hdrs: true });
-  await createStream(stage.nc, { name: "ALL", sources: [{ name: bucket.stream }] });
-  await bucket.putAll({ a: "old", b: "old", c: "old" });
-  // A source that attaches late would never see the value that is overwritten.
-  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, 3));
-  await stage.expect(0, "backup", bucket.stream);
-  await bucket.put("a", "later");
-  await eventually(async () => assert.equal((await stage.info("KV_far")).state.last_seq, 4));
-  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, 4));
-  await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
-  await (await RawBucket.create(stage.nc, "conf", {})).putAll({ y: "new", z: "new" });
-  const said = await stage.expect(3, "undo", bucket.stream, "--yes");
-  assert.match(
-    said,
-    /from its mirror "KV_far".*its copy "ALL" may have later values.*WRONG: its mirror "KV_far" was ahead/s,
-  );
-  assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
-});
+it(
+  "MG-47: the undo of a bucket takes later values from a mirror, and names a source with some and a mirror that skips writes",
+  widens,
+  async () => {
+    await using stage = await UndoStage.start({ version: "2.15" });
+    const bucket = await RawBucket.create(stage.nc, "conf", {});
+    await createStream(stage.nc, { name: "KV_far", mirror: { name: bucket.stream }, allow_rollup_hdrs: true });
+    await createStream(stage.nc, { name: "ALL", sources: [{ name: bucket.stream }] });
+    await bucket.putAll({ a: "old", b: "old", c: "old" });
+    // A source that attaches late would never see the value that is overwritten.
+    await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, 3));
+    await stage.expect(0, "backup", bucket.stream);
+    await bucket.put("a", "later");
+    await eventually(async () => assert.equal((await stage.info("KV_far")).state.last_seq, 4));
+    await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, 4));
+    await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
+    await (await RawBucket.create(stage.nc, "conf", {})).putAll({ y: "new", z: "new" });
+    const said = await stage.expect(3, "undo", bucket.stream, "--yes");
+    assert.match(
+      said,
+      /from its mirror "KV_far".*its copy "ALL" may have later values.*WRONG: its mirror "KV_far" was ahead/s,
+    );
+    assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
+  },
+);
 
-it("MG-50: an append gives an interest stream nothing if its consumer cannot come back", async () => {
+it("MG-50: an append gives an interest stream nothing if its consumer cannot come back", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   await stage.create("Q", { retention: "interest" });
   await createConsumer(stage.nc, "Q", { durable_name: "w", ack_policy: "explicit" });
@@ -108,7 +117,7 @@ it("MG-50: an append gives an interest stream nothing if its consumer cannot com
   assert.equal((await stage.info("Q")).state.messages, 5);
 });
 
-it("MG-47: a replacement names a mirror that still answers reads of the bucket with later values", async () => {
+it("MG-47: a replacement names a mirror that still answers reads of the bucket with later values", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   const bucket = await RawBucket.create(stage.nc, "conf", { allow_direct: true });
   await createStream(stage.nc, {
@@ -126,24 +135,28 @@ it("MG-47: a replacement names a mirror that still answers reads of the bucket w
 });
 
 for (const version of ["2.14", "2.15"] as const) {
-  it(`an interest stream that has a mirror keeps what only its other consumer wants, on ${version}`, async () => {
-    await using stage = await UndoStage.start({ version });
-    await stage.create("O", { retention: "interest" });
-    await createConsumer(stage.nc, "O", { durable_name: "work" });
-    await createStream(stage.nc, { name: "COPY", mirror: { name: "O" } });
-    await eventually(async () => assert.equal((await stage.info("O")).state.consumer_count, 2));
-    const texts = await stage.publish("O.old", "old", 30);
-    await eventually(async () => {
-      const { consumers } = await jsRequest<{ consumers: ConsumerInfo[] }>(stage.nc, "CONSUMER.LIST.O");
-      assert.ok(consumers.some(({ ack_floor }) => ack_floor.stream_seq === 30));
-    });
-    await stage.expect(0, "backup", "O");
-    await stage.expect(0, "restore", "latest", "O", "--if-exists", "replace", "--safety-snapshot");
-    assert.deepEqual([await stage.texts("O"), (await stage.info("O")).config.retention], [texts, "interest"]);
-  });
+  it(
+    `an interest stream that has a mirror keeps what only its other consumer wants, on ${version}`,
+    widens,
+    async () => {
+      await using stage = await UndoStage.start({ version });
+      await stage.create("O", { retention: "interest" });
+      await createConsumer(stage.nc, "O", { durable_name: "work" });
+      await createStream(stage.nc, { name: "COPY", mirror: { name: "O" } });
+      await eventually(async () => assert.equal((await stage.info("O")).state.consumer_count, 2));
+      const texts = await stage.publish("O.old", "old", 30);
+      await eventually(async () => {
+        const { consumers } = await jsRequest<{ consumers: ConsumerInfo[] }>(stage.nc, "CONSUMER.LIST.O");
+        assert.ok(consumers.some(({ ack_floor }) => ack_floor.stream_seq === 30));
+      });
+      await stage.expect(0, "backup", "O");
+      await stage.expect(0, "restore", "latest", "O", "--if-exists", "replace", "--safety-snapshot");
+      assert.deepEqual([await stage.texts("O"), (await stage.info("O")).config.retention], [texts, "interest"]);
+    },
+  );
 }
 
-it("a replacement removes the stream with which a killed one has tested the room", async () => {
+it("a replacement removes the stream with which a killed one has tested the room", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   await purged(stage, "S");
   const id = "0".repeat(22);

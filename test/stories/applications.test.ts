@@ -5,7 +5,7 @@ import { testedCases } from "../support/tested-versions.ts";
 type Case = readonly [story: keyof typeof applicationStories, version: string, size: 1 | 3, way: Setting["way"]];
 
 describe("what applications see of an undo", { concurrency: 4 }, () => {
-  for (const size of testedCases<1 | 3>([3], 1)) {
+  for (const size of testedCases<1 | 3>([1], 3)) {
     it(`MG-40, MG-58: nats.go goes on after a swap on ${size === 1 ? "a single server" : "three replicas"}`, async () => {
       await workersGoOn({ version: "2.15", size, way: "swap" }, ["go consume", "go fetch", "go ordered"]);
     });
@@ -15,13 +15,14 @@ describe("what applications see of an undo", { concurrency: 4 }, () => {
     [
       ["watcher", "2.15", 1, "swap"],
       ["full server", "2.15", 1, "swap"],
-      ["full server", "2.10", 1, "append"],
-      ["full disk", "2.10", 1, "swap"],
-      ["full disk", "2.15", 1, "append"],
+
       ["interest origin", "2.15", 1, "swap"],
-      ["queue origin", "2.15", 1, "swap"],
       ["schedule", "2.15", 1, "swap"],
     ],
+    ["full server", "2.10", 1, "append"],
+    ["full disk", "2.10", 1, "swap"],
+    ["full disk", "2.15", 1, "append"],
+    ["queue origin", "2.15", 1, "swap"],
     ["queue origin", "2.10", 1, "swap"],
     ["workers", "2.10", 3, "swap"],
     ["workers", "2.14", 1, "append"],

@@ -59,7 +59,7 @@ async function restoresFromMessages(session: Session, directory: string, archive
   return newest.size;
 }
 
-for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
+for (const version of testedVersions(["2.10"], "2.15", "2.14")) {
   describe(`a backup of a broken bucket on nats-server ${version}`, () => {
     it("with a wrong key in its index: the restore follows the messages", async (context) => {
       await using story = await StoryServer.start(version);

@@ -7,11 +7,12 @@ import { ShippedSchemas } from "../support/shipped-schemas.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { streamKinds } from "../support/stream-kinds.ts";
 import { deleteMessage } from "../support/stream-setup.ts";
+import { testedVersions } from "../support/tested-versions.ts";
 
 const schemas = new ShippedSchemas();
 const objects = streamKinds.find(({ title }) => title.includes("object"));
 
-for (const version of ["2.10", "2.15"]) {
+for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`an object store of nats-server ${version} with lost messages`, () => {
     it("is backed up, and verify names the damaged objects", async () => {
       await using story = await StoryServer.start(version);

@@ -10,7 +10,7 @@ import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createConsumer, deleteMessage, purgeStream } from "../support/stream-setup.ts";
-import { needs29 } from "../support/tested-versions.ts";
+import { needs29, widens } from "../support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../support/undo-scene.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 import { watchedStore } from "../support/watched-store.ts";
@@ -49,7 +49,7 @@ describe("what an undo says, and what it leaves alone", () => {
   });
 
   for (const retention of ["interest", "limits"]) {
-    it(`warns of late acknowledgements where a swap renumbers the messages of ${retention}`, async () => {
+    it(`warns of late acknowledgements where a swap renumbers the messages of ${retention}`, widens, async () => {
       const begin = async (prefix: string): Promise<void> => {
         await stage.create(retention, { retention });
         await createConsumer(stage.nc, retention, { durable_name: "work" });
@@ -64,7 +64,7 @@ describe("what an undo says, and what it leaves alone", () => {
     });
   }
 
-  it("says that a replacement leaves an ordered reader ahead of its stream", async () => {
+  it("says that a replacement leaves an ordered reader ahead of its stream", widens, async () => {
     await backedUp("AHEAD");
     await stage.publish("AHEAD.new", "new", 2);
     const plan = (): Promise<string> =>
@@ -75,7 +75,7 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.match(await plan(), /restart ordered consumers and watchers.* up to sequence 22/);
   });
 
-  it("warns of a message that was erased", async () => {
+  it("warns of a message that was erased", widens, async () => {
     await backedUp("B");
     await deleteMessage(stage.nc, "B", 7, true);
     assert.match(
@@ -84,7 +84,7 @@ describe("what an undo says, and what it leaves alone", () => {
     );
   });
 
-  it("names the accident if the time is after it", async () => {
+  it("names the accident if the time is after it", widens, async () => {
     const old = await backedUp("C");
     await purgeStream(stage.nc, "C");
     await stage.expect(16, "backup", "C");
@@ -95,7 +95,7 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.deepEqual(await stage.texts("C"), old);
   });
 
-  it("gives advice that works if a successor has the subjects", async () => {
+  it("gives advice that works if a successor has the subjects", widens, async () => {
     const old = await backedUp("D");
     await jsRequest(stage.nc, "STREAM.DELETE.D");
     await stage.create("D_V2", { subjects: ["D.>"] });
@@ -104,7 +104,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await stage.expect(16, "backup", "D_V2");
   });
 
-  it("keeps the position of a durable consumer in memory", async () => {
+  it("keeps the position of a durable consumer in memory", widens, async () => {
     await backedUp("E", { mem_storage: true });
     await answer(stage.nc, await fetchMessages(stage.nc, "E", "work", 20));
     await stage.expect(0, "backup", "E");
@@ -145,29 +145,33 @@ describe("what an undo says, and what it leaves alone", () => {
   });
 });
 
-it("MG-40: the plans of an undo and a replacement say what the user's permissions rule out for workers", async () => {
-  const limited = [
-    { user: "silent", password: "secret", permissions: { publish: { deny: ["$JS.API.CONSUMER.CREATE.S.work"] } } },
-  ];
-  const accounts = [{ name: "APP", jetstream: true, users: [{ user: "app", password: "secret" }, ...limited] }];
-  await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "app" });
-  await stage.create("S");
-  await createConsumer(stage.nc, "S", { durable_name: "work" });
-  await stage.publish("S.old", "old", 5);
-  await stage.expect(0, "backup");
-  await purgeStream(stage.nc, "S");
-  stage.nc.subscribe("worker", { callback: () => {} });
-  stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.work", "1", { reply: "worker" });
-  await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
-  for (const words of ["undo S", "restore latest --if-exists replace"]) {
-    const planFor = (user: string): Promise<string> =>
-      stage.expect(0, ...words.split(" "), "--dry-run", "--user", user, "--password", "secret");
-    assert.match(await planFor("silent"), /consumer "work" may stop until they are restarted/);
-    assert.doesNotMatch(await planFor("app"), /this user may not/);
-  }
-});
+it(
+  "MG-40: the plans of an undo and a replacement say what the user's permissions rule out for workers",
+  widens,
+  async () => {
+    const limited = [
+      { user: "silent", password: "secret", permissions: { publish: { deny: ["$JS.API.CONSUMER.CREATE.S.work"] } } },
+    ];
+    const accounts = [{ name: "APP", jetstream: true, users: [{ user: "app", password: "secret" }, ...limited] }];
+    await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "app" });
+    await stage.create("S");
+    await createConsumer(stage.nc, "S", { durable_name: "work" });
+    await stage.publish("S.old", "old", 5);
+    await stage.expect(0, "backup");
+    await purgeStream(stage.nc, "S");
+    stage.nc.subscribe("worker", { callback: () => {} });
+    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.work", "1", { reply: "worker" });
+    await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
+    for (const words of ["undo S", "restore latest --if-exists replace"]) {
+      const planFor = (user: string): Promise<string> =>
+        stage.expect(0, ...words.split(" "), "--dry-run", "--user", user, "--password", "secret");
+      assert.match(await planFor("silent"), /consumer "work" may stop until they are restarted/);
+      assert.doesNotMatch(await planFor("app"), /this user may not/);
+    }
+  },
+);
 
-it("an undo says that an older server starts a consumer in memory again", async () => {
+it("an undo says that an older server starts a consumer in memory again", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.10" });
   await stage.create("S");
   await createConsumer(stage.nc, "S", { durable_name: "work", mem_storage: true });
@@ -189,32 +193,36 @@ it("an undo on 2.9 refuses a stream that cannot be blocked, and can append to it
   assert.deepEqual(await stage.texts("S"), old);
 });
 
-it("an undo from a repository that may only be read needs a directory, and an append keeps its receipts", async () => {
-  await using story = await RepositoryStory.start("2.15");
-  const denied = new RelightError("STORE_DENIED", "this user may only read");
-  const readOnly = await story.open(
-    watchedStore(story.store, ({ kind }, work) =>
-      kind === "put" || kind === "delete" ? Promise.reject(denied) : work(),
-    ),
-  );
-  const [safetyDirectory, { session }] = [story.server.path("safety"), story.server];
-  for (const append of [false, true]) {
-    const scene = await new UndoScene(`S_${append}`, session, story.repository).create();
-    const texts = await scene.publish(20);
-    await scene.backUp();
-    await purgeStream(scene.nc, scene.name);
-    const reader = new UndoScene(scene.name, session, readOnly);
-    for (const dryRun of append ? [] : [true, false])
-      await assert.rejects(reader.undo({ dryRun }), { code: "STORE_DENIED", hint: /--safety-dir/ });
-    assert.equal(
-      (await reader.undo({ dryRun: true, ...(append ? { append } : { safetyDirectory }) })).status,
-      "planned",
+it(
+  "an undo from a repository that may only be read needs a directory, and an append keeps its receipts",
+  widens,
+  async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const denied = new RelightError("STORE_DENIED", "this user may only read");
+    const readOnly = await story.open(
+      watchedStore(story.store, ({ kind }, work) =>
+        kind === "put" || kind === "delete" ? Promise.reject(denied) : work(),
+      ),
     );
-    mergeOf(await reader.undo(append ? { append } : { safetyDirectory }));
-    // Whoever may write finds the receipts, and takes them into the repository.
-    assert.equal((await scene.undo()).status, "skipped");
-    assert.deepEqual(await scene.texts(), texts);
-  }
-  assert.equal((await readdir(safetyDirectory)).length, 1);
-  assert.deepEqual((await session.api.streamNames()).sort(), ["S_false", "S_true"]);
-});
+    const [safetyDirectory, { session }] = [story.server.path("safety"), story.server];
+    for (const append of [false, true]) {
+      const scene = await new UndoScene(`S_${append}`, session, story.repository).create();
+      const texts = await scene.publish(20);
+      await scene.backUp();
+      await purgeStream(scene.nc, scene.name);
+      const reader = new UndoScene(scene.name, session, readOnly);
+      for (const dryRun of append ? [] : [true, false])
+        await assert.rejects(reader.undo({ dryRun }), { code: "STORE_DENIED", hint: /--safety-dir/ });
+      assert.equal(
+        (await reader.undo({ dryRun: true, ...(append ? { append } : { safetyDirectory }) })).status,
+        "planned",
+      );
+      mergeOf(await reader.undo(append ? { append } : { safetyDirectory }));
+      // Whoever may write finds the receipts, and takes them into the repository.
+      assert.equal((await scene.undo()).status, "skipped");
+      assert.deepEqual(await scene.texts(), texts);
+    }
+    assert.equal((await readdir(safetyDirectory)).length, 1);
+    assert.deepEqual((await session.api.streamNames()).sort(), ["S_false", "S_true"]);
+  },
+);

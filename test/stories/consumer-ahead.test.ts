@@ -6,7 +6,7 @@ import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
 import { ConsumerScene } from "../support/consumer-stories.ts";
 import { eventually } from "../support/eventually.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
-import { testedCases } from "../support/tested-versions.ts";
+import { testedCases, widens } from "../support/tested-versions.ts";
 
 /**
  * A backup has 30 messages, of which "ship" has done 20. Ten more come, "ship" does all 40, and a power cut takes the
@@ -67,7 +67,7 @@ for (const version of testedCases(["2.12"], "2.10")) {
       await scene.assertUntouched();
     });
 
-    it("CU-05: is no longer reported after a release, unless it is still ahead", async () => {
+    it("CU-05: is no longer reported after a release, unless it is still ahead", widens, async () => {
       await using story = await RepositoryStory.start(version, { encrypted: false });
       const scene = await afterPowerCut(story, 30);
       const codes = async (): Promise<string[]> => (await story.backUp()).snapshot.unexpected.map(({ code }) => code);

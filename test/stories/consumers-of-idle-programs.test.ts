@@ -8,10 +8,11 @@ import { answer, fetchMessages } from "../support/pull.ts";
 import { type RelightRun, runRelight } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createConsumer, createStream } from "../support/stream-setup.ts";
+import { testedVersions } from "../support/tested-versions.ts";
 
 const second = 1_000_000_000;
 
-for (const version of ["2.14", "2.15"]) {
+for (const version of testedVersions(["2.15"], "2.14")) {
   describe(`consumers whose programs are stopped during a restore to nats-server ${version}`, () => {
     let story: StoryServer;
     before(async () => {

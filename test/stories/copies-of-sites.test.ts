@@ -5,6 +5,7 @@ import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { read, SharedRepository, write } from "../support/sites.ts";
 import { switchedAddress } from "../support/switched-address.ts";
+import { widens } from "../support/tested-versions.ts";
 import { failOver, later, named, real } from "../support/two-sites/fail-over.ts";
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
 
@@ -31,7 +32,7 @@ describe("a copy of a site", () => {
     assert.match(await fresh.ends(0, undefined, `copy --to ${offsite.address}`), /Restore them with --site prod-\d/);
   });
 
-  it("ST-17: a backup that reaches the copy after a failover from there shows a loss", async () => {
+  it("ST-17: a backup that reaches the copy after a failover from there shows a loss", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const [east, west] = [await local.place("east"), await local.place("west")];
@@ -48,7 +49,7 @@ describe("a copy of a site", () => {
     assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
   });
 
-  it("ST-17: the safety snapshot of a replacement by `latest` is no missed backup", async () => {
+  it("ST-17: the safety snapshot of a replacement by `latest` is no missed backup", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const prod = await local.place("east");
@@ -62,7 +63,7 @@ describe("a copy of a site", () => {
     await local.ends(0, undefined, `copy --to ${offsite.address}`);
   });
 
-  it("ST-17: a copy back does not hide the backups that a failover has missed", async () => {
+  it("ST-17: a copy back does not hide the backups that a failover has missed", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const [east, west] = [await local.place("east"), await local.place("west")];
@@ -83,7 +84,7 @@ describe("a copy of a site", () => {
     assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
   });
 
-  it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", async () => {
+  it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const [east, west] = [await local.place("n1"), await local.place("n1")];
@@ -102,7 +103,7 @@ describe("a copy of a site", () => {
     assert.deepEqual(await offsite.stored("prod"), [...real, "west"]);
   });
 
-  it("ST-17: an old host cannot copy over a replacement that began empty at its address", async () => {
+  it("ST-17: an old host cannot copy over a replacement that began empty at its address", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const [east, west] = [await local.place("east"), await local.place("west")];
@@ -120,22 +121,26 @@ describe("a copy of a site", () => {
     assert.match(await local.ends(1, undefined, `copy --to ${offsite.address}`), /has moved to server west/);
   });
 
-  it("ST-17: a move in the source sets nothing aside that other servers have stored in the target", async () => {
-    await using shared = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const { east } = await failOver(shared);
-    await shared.ends(0, undefined, `copy --to ${offsite.address}`);
-    const spare = await shared.place("spare");
-    await offsite.ends(0, spare, "restore latest");
-    await offsite.ends(0, spare, "site move prod --yes");
-    await offsite.backUp(spare, named);
-    await shared.backUp(east, named);
-    await shared.ends(0, undefined, "site move prod --to east");
-    assert.match((await shared.run(undefined, `copy --to ${offsite.address}`)).stderr, /has moved to server spare/);
-    assert.doesNotMatch(await offsite.ends(0, undefined, "snapshots"), /set aside/);
-  });
+  it(
+    "ST-17: a move in the source sets nothing aside that other servers have stored in the target",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      await using offsite = await SharedRepository.start();
+      const { east } = await failOver(shared);
+      await shared.ends(0, undefined, `copy --to ${offsite.address}`);
+      const spare = await shared.place("spare");
+      await offsite.ends(0, spare, "restore latest");
+      await offsite.ends(0, spare, "site move prod --yes");
+      await offsite.backUp(spare, named);
+      await shared.backUp(east, named);
+      await shared.ends(0, undefined, "site move prod --to east");
+      assert.match((await shared.run(undefined, `copy --to ${offsite.address}`)).stderr, /has moved to server spare/);
+      assert.doesNotMatch(await offsite.ends(0, undefined, "snapshots"), /set aside/);
+    },
+  );
 
-  it("ST-17: a copy back from before an answer does not ask again", async () => {
+  it("ST-17: a copy back from before an answer does not ask again", widens, async () => {
     await using shared = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const { east, west } = await failOver(shared);
@@ -146,7 +151,7 @@ describe("a copy of a site", () => {
     assert.equal(await shared.backUp(west, named), "prod");
   });
 
-  it("ST-17: a snapshot that is fetched back from a copy takes no name along", async () => {
+  it("ST-17: a snapshot that is fetched back from a copy takes no name along", widens, async () => {
     await using shared = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const place = await shared.place("n1");

@@ -14,10 +14,10 @@ import { type CrashEnd, CrashingStore } from "../support/crashing-store.ts";
 import { MemoryStore } from "../support/memory-store.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createStream } from "../support/stream-setup.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { testedCases } from "../support/tested-versions.ts";
 
 const tool = "relight test";
-const ends: readonly CrashEnd[] = isLong ? ["nothing", "half", "no bytes"] : ["nothing", "half"];
+const ends = testedCases<CrashEnd>(["half"], "nothing", "no bytes");
 
 interface Command {
   /** What it starts from. */

@@ -12,11 +12,11 @@ import { publishAll } from "../support/publish.ts";
 import { readStream, type StreamContents } from "../support/read-stream.ts";
 import { type ProxiedSession, StoryServer } from "../support/story-server.ts";
 import { createConsumer, createStream, deleteMessage } from "../support/stream-setup.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { isLong, widens } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 /** Parts of the bytes of a complete restore. */
-const cutAt = isLong ? [0.01, 0.05, 0.2, 0.4, 0.6, 0.8, 0.9, 0.97, 0.99] : [0.02, 0.8];
+const cutAt = isLong ? [0.01, 0.05, 0.2, 0.4, 0.6, 0.8, 0.9, 0.97, 0.99] : [0.8];
 
 const ways = { "2.10": "published one by one", "2.14": "copied from a stream in files" };
 
@@ -120,20 +120,24 @@ describe("the connection is cut during a restore message by message", { concurre
         await story.session.api.deleteStream("CACHE");
       });
 
-      it("the server is killed: leftovers are removed or reported, and the next run restores everything", async () => {
-        let killed: Promise<unknown> | undefined;
-        const result = await restore(far, {
-          onEvent: (event) => {
-            if (event.kind !== "sending" || killed) return;
-            killed = story.server.kill().then(() => story.server.launch());
-          },
-        });
-        await killed;
-        assert.ok(result?.status === "failed" && isRelightError(result.error), JSON.stringify(result));
-        const left = await leftovers();
-        for (const name of left) assert.ok(result.error.message.includes(name), `${result.error.message}: ${left}`);
-        await isRestored(await restore(story, { ifExists: left.includes("CACHE") ? "replace" : "fail" }));
-      });
+      it(
+        "the server is killed: leftovers are removed or reported, and the next run restores everything",
+        widens,
+        async () => {
+          let killed: Promise<unknown> | undefined;
+          const result = await restore(far, {
+            onEvent: (event) => {
+              if (event.kind !== "sending" || killed) return;
+              killed = story.server.kill().then(() => story.server.launch());
+            },
+          });
+          await killed;
+          assert.ok(result?.status === "failed" && isRelightError(result.error), JSON.stringify(result));
+          const left = await leftovers();
+          for (const name of left) assert.ok(result.error.message.includes(name), `${result.error.message}: ${left}`);
+          await isRestored(await restore(story, { ifExists: left.includes("CACHE") ? "replace" : "fail" }));
+        },
+      );
     });
   }
 });

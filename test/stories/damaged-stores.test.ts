@@ -9,10 +9,10 @@ import { flipBit } from "../support/damaged-copy.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { runRelight, summaryOf } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { testedVersions } from "../support/tested-versions.ts";
 
 const tool = "relight test";
-const versions = isLong ? ["2.15", "2.14", "2.12", "2.11", "2.10", "2.9"] : ["2.15", "2.10"];
+const versions = testedVersions(["2.15"], "2.14", "2.12", "2.11", "2.10", "2.9");
 
 for (const version of versions) {
   describe(`a store of nats-server ${version} with a flipped bit`, () => {

@@ -9,6 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { SharedRepository, withConnection } from "../support/sites.ts";
 import { createStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 const names = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
@@ -54,7 +55,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "backup", "users", "docs");
   });
 
-  it("is no loss where keys come and go, until far more go than usual", async () => {
+  it("is no loss where keys come and go, until far more go than usual", widens, async () => {
     const bucket = await RawBucket.create(stage.nc, "sessions");
     await bucket.putAll(valuesOf(names("user", 100)));
     await stage.expect(0, "backup", "sessions");
@@ -72,29 +73,33 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
   });
 
   for (const isLastStepSeen of [true, false]) {
-    it(`is one loss over several backups, which one undo takes back ${isLastStepSeen ? "after" : "before"} the last`, async () => {
-      const name = `steps${isLastStepSeen}`;
-      const [bucket, keys] = [await RawBucket.create(stage.nc, name), names("k", 100)];
-      await bucket.putAll(valuesOf(keys));
-      await stage.expect(0, "backup", name);
-      for (const [from, to, code] of [
-        [0, 15, 0],
-        [15, 30, 0],
-        [30, 60, 16],
-        [60, 100, 0],
-      ] as const) {
-        if (from === 15) await bucket.putAll(valuesOf(["meanwhile"]));
-        if (from === 30) await bucket.delete("meanwhile");
-        for (const key of keys.slice(from, to)) await bucket.delete(key);
-        if (to < 100 || isLastStepSeen) await stage.expect(code, "backup", name);
-      }
-      await stage.expect(0, "undo", name, "--yes");
-      assert.deepEqual(await bucket.values(), valuesOf([...keys, "meanwhile"]));
-      assert.doesNotMatch(await stage.expect(0, "backup", name, "--fail-until-released"), /LOSS/);
-    });
+    it(
+      `is one loss over several backups, which one undo takes back ${isLastStepSeen ? "after" : "before"} the last`,
+      widens,
+      async () => {
+        const name = `steps${isLastStepSeen}`;
+        const [bucket, keys] = [await RawBucket.create(stage.nc, name), names("k", 100)];
+        await bucket.putAll(valuesOf(keys));
+        await stage.expect(0, "backup", name);
+        for (const [from, to, code] of [
+          [0, 15, 0],
+          [15, 30, 0],
+          [30, 60, 16],
+          [60, 100, 0],
+        ] as const) {
+          if (from === 15) await bucket.putAll(valuesOf(["meanwhile"]));
+          if (from === 30) await bucket.delete("meanwhile");
+          for (const key of keys.slice(from, to)) await bucket.delete(key);
+          if (to < 100 || isLastStepSeen) await stage.expect(code, "backup", name);
+        }
+        await stage.expect(0, "undo", name, "--yes");
+        assert.deepEqual(await bucket.values(), valuesOf([...keys, "meanwhile"]));
+        assert.doesNotMatch(await stage.expect(0, "backup", name, "--fail-until-released"), /LOSS/);
+      },
+    );
   }
 
-  it("is a new loss if it goes on after a release", async () => {
+  it("is a new loss if it goes on after a release", widens, async () => {
     const [bucket, keys] = [await RawBucket.create(stage.nc, "twice"), names("k", 100)];
     await bucket.putAll(valuesOf(keys));
     await stage.expect(0, "backup", "twice");
@@ -107,7 +112,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     assert.deepEqual(await bucket.values(), valuesOf(keys.slice(25)));
   });
 
-  it("brings back keys and objects that only a follower has", async () => {
+  it("brings back keys and objects that only a follower has", widens, async () => {
     await using own = await UndoStage.start({ version: "2.15" });
     const [bucket, keys] = [await RawBucket.create(own.nc, "users"), names("k", 130)];
     await bucket.putAll(valuesOf(keys.slice(0, 100)));
@@ -160,25 +165,29 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
   });
 });
 
-it("an undo of a bucket that went back brings its later writes and deletions, and keeps the newest", async () => {
-  await using shared = await SharedRepository.start();
-  const place = await shared.place("one");
-  const old = join(shared.directory, "old-disk");
-  const put = (values: Readonly<Record<string, string | undefined>>): Promise<void> =>
-    withConnection(place.url, async (nc) => {
-      const config = { name: "KV_conf", subjects: ["$KV.conf.>"], max_msgs_per_subject: 1, allow_rollup_hdrs: true };
-      await createStream(nc, config);
-      const bucket = new RawBucket(nc, config.name);
-      for (const [key, value] of Object.entries(values)) await (value ? bucket.put(key, value) : bucket.delete(key));
-    });
-  await put({ price: "old", token: "valid", owner: "old" });
-  await place.restart({}, () => cp(place.disk, old, { recursive: true }));
-  await put({ price: "new", token: undefined, owner: "lost", added: "x" });
-  await shared.backUp(place);
-  await place.restart({ emptyDisk: true }, () => cp(old, place.disk, { recursive: true }));
-  await put({ owner: "newest" });
-  await shared.ends(16, place, "backup");
-  await shared.ends(0, place, "undo conf --yes");
-  const values = await withConnection(place.url, (nc) => new RawBucket(nc, "KV_conf").values());
-  assert.deepEqual(values, { price: "new", owner: "newest", added: "x" });
-});
+it(
+  "an undo of a bucket that went back brings its later writes and deletions, and keeps the newest",
+  widens,
+  async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("one");
+    const old = join(shared.directory, "old-disk");
+    const put = (values: Readonly<Record<string, string | undefined>>): Promise<void> =>
+      withConnection(place.url, async (nc) => {
+        const config = { name: "KV_conf", subjects: ["$KV.conf.>"], max_msgs_per_subject: 1, allow_rollup_hdrs: true };
+        await createStream(nc, config);
+        const bucket = new RawBucket(nc, config.name);
+        for (const [key, value] of Object.entries(values)) await (value ? bucket.put(key, value) : bucket.delete(key));
+      });
+    await put({ price: "old", token: "valid", owner: "old" });
+    await place.restart({}, () => cp(place.disk, old, { recursive: true }));
+    await put({ price: "new", token: undefined, owner: "lost", added: "x" });
+    await shared.backUp(place);
+    await place.restart({ emptyDisk: true }, () => cp(old, place.disk, { recursive: true }));
+    await put({ owner: "newest" });
+    await shared.ends(16, place, "backup");
+    await shared.ends(0, place, "undo conf --yes");
+    const values = await withConnection(place.url, (nc) => new RawBucket(nc, "KV_conf").values());
+    assert.deepEqual(values, { price: "new", owner: "newest", added: "x" });
+  },
+);

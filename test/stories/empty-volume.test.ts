@@ -147,7 +147,7 @@ describe("after a server has returned under its old name with an empty volume", 
     },
   };
   for (const [when, disaster] of Object.entries(disasters)) {
-    if (!isLong && disaster.staysEmpty) continue;
+    if (!isLong && when !== "with a system user") continue;
     it(`the agent's command brings back every message and ends the alarms, ${when}`, () =>
       inTemporaryDirectory((home) => recoverAsTold(disaster, home)));
   }

@@ -18,6 +18,7 @@ import { addMirror, addSourced, addStream, awaitMessages } from "../support/site
 import { compareSites, readOneStream, readSite } from "../support/site/read-site.ts";
 import { paste, type Reader, runbookBlocks } from "../support/site/runbook.ts";
 import { TestSite } from "../support/site/test-site.ts";
+import { widens } from "../support/tested-versions.ts";
 
 const relightBlocks = (...headings: readonly string[]): string[] =>
   headings.flatMap(runbookBlocks).filter((block) => block.startsWith("relight "));
@@ -70,7 +71,7 @@ describe("the runbook for a site that is gone", () => {
     assert.deepEqual(compareSites(before, await readSite(site)), []);
   });
 
-  it("starts the servers from the backup when their configuration is lost too", async () => {
+  it("starts the servers from the backup when their configuration is lost too", widens, async () => {
     const version = "2.15";
     const accounts = ["SHOP", "operator-tools"];
     await using site = await TestSite.start({ version, leaf: true, accounts, server: () => ({ maxPayload: 2 ** 22 }) });

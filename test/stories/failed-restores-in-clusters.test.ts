@@ -17,7 +17,7 @@ import { readStream } from "../support/read-stream.ts";
 import { StoryCluster } from "../support/story-cluster.ts";
 import { createStream } from "../support/stream-setup.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { isLong, widens } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 
@@ -96,7 +96,7 @@ for (const [version, counts] of Object.entries(clusters)) {
     });
 
     if (version === "2.15") {
-      it("V1-78: an origin and its copy are both put back, and nothing is copied twice", async () => {
+      it("V1-78: an origin and its copy are both put back, and nothing is copied twice", widens, async () => {
         const { connection: nc } = session.api;
         await createStream(nc, { name: "ORIGIN", subjects: ["origin.>"] });
         await createStream(nc, { name: "COPY", subjects: ["copy.>"], sources: [{ name: "ORIGIN" }] });

@@ -16,7 +16,7 @@ import { readStream } from "../support/read-stream.ts";
 import { runRelight, summaryOf } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream, publishNumbered } from "../support/stream-setup.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { isLong, widens } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 
@@ -81,23 +81,27 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     assert.equal(await story.session.api.findStream(name), undefined, "nothing half-made is left");
   });
 
-  it("connection cut: if the server is gone too, the error says that a half-made stream may be left, and how to look", async () => {
-    await story.fill("GONE", 8, { storage: "memory" });
-    await backupStream(story.session, { stream: "GONE", directory: story.path("GONE"), tool });
-    await story.session.api.deleteStream("GONE");
-    const { proxy, session } = await story.through({}, "1s");
-    const stored = await readBackup(story.path("GONE"));
-    const [failed] = await restoreStreams(session, {
-      sources: directorySources(stored),
-      ifExists: "fail",
-      tool,
-      onEvent: (event) => {
-        if (event.kind === "planned") proxy.cutAfter("toServer", 2 ** 20).then(() => proxy.refuse());
-      },
-    });
-    assert.ok(failed?.status === "failed" && isRelightError(failed.error, "CONNECTION_LOST"), JSON.stringify(failed));
-    assert.match(failed.error.message, /a half-made stream "GONE" may be left .* relight stream info GONE/);
-  });
+  it(
+    "connection cut: if the server is gone too, the error says that a half-made stream may be left, and how to look",
+    widens,
+    async () => {
+      await story.fill("GONE", 8, { storage: "memory" });
+      await backupStream(story.session, { stream: "GONE", directory: story.path("GONE"), tool });
+      await story.session.api.deleteStream("GONE");
+      const { proxy, session } = await story.through({}, "1s");
+      const stored = await readBackup(story.path("GONE"));
+      const [failed] = await restoreStreams(session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool,
+        onEvent: (event) => {
+          if (event.kind === "planned") proxy.cutAfter("toServer", 2 ** 20).then(() => proxy.refuse());
+        },
+      });
+      assert.ok(failed?.status === "failed" && isRelightError(failed.error, "CONNECTION_LOST"), JSON.stringify(failed));
+      assert.match(failed.error.message, /a half-made stream "GONE" may be left .* relight stream info GONE/);
+    },
+  );
 
   it("a stream that somebody else creates with the same name meanwhile is not changed", async () => {
     await story.fill("TAKEN", 8);

@@ -7,14 +7,14 @@ import { isRelightError } from "../../src/errors.ts";
 import { snapshotStream } from "../../src/jetstream/snapshot.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream } from "../support/stream-setup.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { testedVersions } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 const mebibyte = 2 ** 20;
 /** Twice the window of the oldest servers, so that an interruption after 3 MiB is in the middle. */
 const size = 24;
 
-const versions = isLong ? ["2.15", "2.14", "2.12", "2.10", "2.9"] : ["2.15", "2.10"];
+const versions = testedVersions(["2.15"], "2.14", "2.12", "2.10", "2.9");
 
 for (const version of versions) {
   describe(`an interrupted snapshot of nats-server ${version}`, { concurrency: 2 }, () => {

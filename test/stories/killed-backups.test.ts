@@ -13,7 +13,7 @@ import { findReplaced } from "../../src/system/files/staged-directory.ts";
 import { fillStream } from "../support/fill.ts";
 import { startRelight } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { isLong, widens } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 
@@ -116,7 +116,7 @@ describe("a backup that is killed (SIGKILL) at any moment", () => {
     assert.ok(killed >= 3, `killed ${killed} times`);
   });
 
-  it("with --force leaves the complete old backup or the complete new one", async () => {
+  it("with --force leaves the complete old backup or the complete new one", widens, async () => {
     const directory = story.path("kept");
     const outcomes = new Set<string>();
     const judge = async (when: string): Promise<void> => {

@@ -18,8 +18,7 @@ import {
 } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 import type { TcpProxy } from "../support/tcp-proxy.ts";
-
-const isLong = process.env.RELIGHT_LONG === "1";
+import { isLong, widens } from "../support/tested-versions.ts";
 
 describe("a restore that replaces a stream and is killed halfway", () => {
   let story: StoryServer;
@@ -109,37 +108,41 @@ describe("a restore that replaces a stream and is killed halfway", () => {
     }
   });
 
-  it("killed by a second Ctrl-C: prints how to bring the stream back, and so does the next command", async () => {
-    // More than is sent without acknowledgements, or what is under way could complete the stream after the kill.
-    const live = await changed("TWICE", 24);
-    const { child, ended } = await replaceHalfWay("TWICE");
-    child.kill("SIGINT");
-    await once(child.stderr as Readable, "data");
-    child.kill("SIGINT");
-    const { code, stderr } = await ended;
-    proxy.resume();
-    assert.equal(code, 130);
-    const [note = ""] = notes();
-    const text = readFileSync(story.path(note), "utf8");
-    const command = /^ {2}(relight .*)$/m.exec(text)?.[1] ?? "none";
-    assert.ok(stderr.includes(`"TWICE" is deleted or half-made`) && stderr.includes(command), stderr);
-    assert.equal(await story.session.api.findStream("TWICE"), undefined);
-    for (const [expected, ...args] of [
-      [0, "stream", "ls"],
-      [1, "stream", "info", "TWICE"],
-      [1, "stream", "backup", "TWICE", story.path("none")],
-      [3, "account", "backup", story.path("all-but-one")],
-    ] as const) {
-      const next = await relight(...args);
-      assert.equal(next.code, expected, next.stderr);
-      assert.ok(next.stderr.includes('"TWICE" is missing') && next.stderr.includes(command), next.stderr);
-    }
-    assert.equal(await typed(text), 0);
-    assertSameStream(live, await readStream(story.nc, "TWICE"), { created: true });
-    assert.equal((await relight("stream", "ls")).stderr, "");
-  });
+  it(
+    "killed by a second Ctrl-C: prints how to bring the stream back, and so does the next command",
+    widens,
+    async () => {
+      // More than is sent without acknowledgements, or what is under way could complete the stream after the kill.
+      const live = await changed("TWICE", 24);
+      const { child, ended } = await replaceHalfWay("TWICE");
+      child.kill("SIGINT");
+      await once(child.stderr as Readable, "data");
+      child.kill("SIGINT");
+      const { code, stderr } = await ended;
+      proxy.resume();
+      assert.equal(code, 130);
+      const [note = ""] = notes();
+      const text = readFileSync(story.path(note), "utf8");
+      const command = /^ {2}(relight .*)$/m.exec(text)?.[1] ?? "none";
+      assert.ok(stderr.includes(`"TWICE" is deleted or half-made`) && stderr.includes(command), stderr);
+      assert.equal(await story.session.api.findStream("TWICE"), undefined);
+      for (const [expected, ...args] of [
+        [0, "stream", "ls"],
+        [1, "stream", "info", "TWICE"],
+        [1, "stream", "backup", "TWICE", story.path("none")],
+        [3, "account", "backup", story.path("all-but-one")],
+      ] as const) {
+        const next = await relight(...args);
+        assert.equal(next.code, expected, next.stderr);
+        assert.ok(next.stderr.includes('"TWICE" is missing') && next.stderr.includes(command), next.stderr);
+      }
+      assert.equal(await typed(text), 0);
+      assertSameStream(live, await readStream(story.nc, "TWICE"), { created: true });
+      assert.equal((await relight("stream", "ls")).stderr, "");
+    },
+  );
 
-  it("after a closed terminal or a broken pipe, the stream is still put back", async () => {
+  it("after a closed terminal or a broken pipe, the stream is still put back", widens, async () => {
     const live = await changed("CLOSED");
     const closed = await replaceHalfWay("CLOSED");
     closed.child.kill("SIGHUP");

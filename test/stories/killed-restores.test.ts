@@ -9,6 +9,7 @@ import { type RelightRun, runRelight } from "../support/relight-process.ts";
 import { ShippedSchemas } from "../support/shipped-schemas.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 
 const messages = 600;
 const schemas = new ShippedSchemas();
@@ -68,7 +69,7 @@ describe("a restore of a stream in memory that is killed halfway", () => {
     assert.deepEqual([clean.code, clean.stdout.includes("nats stream rm")], [0, false]);
   });
 
-  it("is reported on 2.10, where its messages are published one by one", async () => {
+  it("is reported on 2.10, where its messages are published one by one", widens, async () => {
     await using story = await StoryServer.start("2.10");
     const { session, nc } = story;
     const relight = (...args: string[]): Promise<RelightRun> =>

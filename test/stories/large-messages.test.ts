@@ -11,6 +11,7 @@ import { directorySources } from "../../src/source/directory-source.ts";
 import { restoreStreams } from "../support/flat-restores.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 const payload = Buffer.alloc(1_000_000, "large");
@@ -50,7 +51,7 @@ describe("large messages do not overflow the connection", () => {
     await assertRestored(story, names, 3);
   });
 
-  it("when the samples of a restored stream are far larger than its average message", async () => {
+  it("when the samples of a restored stream are far larger than its average message", widens, async () => {
     await using story = await startServer();
     const small: Uint8Array[] = Array(20).fill(new Uint8Array(1));
     const run = [payload, ...small, payload, ...small, payload, new Uint8Array(1)];
@@ -60,7 +61,7 @@ describe("large messages do not overflow the connection", () => {
     await assertRestored(story, ["MIXED"], 8 * (run.length - 1));
   });
 
-  it("when a run of them is far above the stream's average", async () => {
+  it("when a run of them is far above the stream's average", widens, async () => {
     await using story = await startServer();
     await fill(story, "RUN", [...Array(20).fill(payload), ...Array(500).fill(new Uint8Array(1))]);
     const { api } = (await story.through(slowLink)).session;
@@ -72,7 +73,7 @@ describe("large messages do not overflow the connection", () => {
   });
 
   for (const method of ["message-get", "single-direct-get", "subject"] as const) {
-    it(`when two streams are read by ${method}`, async () => {
+    it(`when two streams are read by ${method}`, widens, async () => {
       await using story = await startServer();
       const names = ["A", "B"];
       for (const name of names) await fill(story, name, Array(14).fill(payload));
@@ -97,7 +98,7 @@ describe("a message of 8 MB that takes longer than the default timeout", { concu
   const slowerLink = { bytesPerSecond: 1_400_000 };
   const options = { maxPayload: 16 * 1024 * 1024, config: 'write_deadline: "60s"' };
 
-  it("is read, and a request behind it is answered", async () => {
+  it("is read, and a request behind it is answered", widens, async () => {
     await using story = await StoryServer.start("2.12", options);
     await fill(story, "HUGE", [huge]);
     const { proxy, session } = await story.through(slowerLink, "5s");
@@ -123,7 +124,7 @@ describe("a message of 8 MB that takes longer than the default timeout", { concu
     assert.deepEqual([messages, interruptions], [1, []]);
   });
 
-  it("is no reason to wait longer for an answer that is not on its way", async () => {
+  it("is no reason to wait longer for an answer that is not on its way", widens, async () => {
     await using story = await StoryServer.start("2.12", options);
     const { api } = (await story.through({}, "5s")).session;
     const asked = Promise.withResolvers<Msg>();
@@ -133,7 +134,7 @@ describe("a message of 8 MB that takes longer than the default timeout", { concu
     await assert.rejects(api.request("SILENT"), { code: "TIMEOUT" }).finally(() => clearTimeout(late));
   });
 
-  it("is written to a KV bucket once", async () => {
+  it("is written to a KV bucket once", widens, async () => {
     await using story = await StoryServer.start("2.12", options);
     await createStream(story.nc, { name: "KV_huge", subjects: ["$KV.huge.>"] });
     const { api } = (await story.through(slowerLink, "5s")).session;

@@ -22,7 +22,7 @@ import { readStream, type StreamContents } from "../support/read-stream.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createStream, deleteMessage, purgeStream } from "../support/stream-setup.ts";
-import { testedCases } from "../support/tested-versions.ts";
+import { isLong, testedCases, widens } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 let seed = 0;
@@ -89,7 +89,9 @@ describe("a repository with merged segments and index pages", () => {
       const { record } = await lastBackup(one, "S");
       assert.ok(record.segments.length < 110 + 6 && pagesIn(record).length === 2);
       assert.deepEqual(await damagesOf(one), []);
-      for (const [snapshot, contents] of states) await assertRestores(story, contents, { snapshot }, one);
+      // Five is odd, so the short run restores both moments and snapshots.
+      for (const [snapshot, contents] of states.filter((_, index) => isLong || index % 5 === 2))
+        await assertRestores(story, contents, { snapshot }, one);
     }
     const [held = "", contents] = states[5] ?? assert.fail();
     await holdSnapshot(repository, held);
@@ -101,7 +103,7 @@ describe("a repository with merged segments and index pages", () => {
     assert.deepEqual((await story.backUp(target)).snapshot.unexpected, []);
   });
 
-  it("RP-92: keeps the pages of the backup before a loss until that is released", async () => {
+  it("RP-92: keeps the pages of the backup before a loss until that is released", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { repository } = await longStream(story);
     await backUpOften(story, repository, 2);
@@ -119,7 +121,7 @@ describe("a repository with merged segments and index pages", () => {
     assert.ok(!(await isKept()));
   });
 
-  it("RP-92: is searched, imported into and used by an undo", async () => {
+  it("RP-92: is searched, imported into and used by an undo", widens, async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { nc, session, directory } = story.server;
     const { repository } = story;
@@ -170,7 +172,7 @@ describe("a repository with merged segments and index pages", () => {
     await backUpOften(story, repository, 2);
     const copies = pagesIn((await lastBackup(repository, "S")).record).map(({ pack }) => `packs/${pack}`);
     for (const damaged of [copies.slice(0, 1), copies.slice(1), copies]) {
-      for (const damage of [flipLastByte, (store: MemoryStore, name: string) => store.delete(name)]) {
+      for (const damage of testedCases([flipLastByte], (store, name) => store.delete(name))) {
         const store = new MemoryStore(whole);
         for (const name of damaged) await damage(store, name);
         const opened = await story.open(store);
@@ -186,7 +188,7 @@ describe("a repository with merged segments and index pages", () => {
     }
   });
 
-  it("RP-95: still keeps the backup before a loss when both copies of a later page are damaged", async () => {
+  it("RP-95: still keeps the backup before a loss when both copies of a later page are damaged", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { store, repository } = await longStream(story);
     await purgeStream(story.server.nc, "S");
@@ -203,7 +205,7 @@ describe("a repository with merged segments and index pages", () => {
     await assertLatest(story, opened);
   });
 
-  it("RP-50: is whole after a crash at any write of a backup that merges and writes pages", async () => {
+  it("RP-50: is whole after a crash at any write of a backup that merges and writes pages", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { store, repository } = await longStream(story);
     await backUpOften(story, repository, 8);
@@ -257,7 +259,7 @@ describe("a repository with merged segments and index pages", () => {
   });
 
   for (const config of testedCases<object>([{ retention: "workqueue" }, { max_msgs: 140 }], { max_age: 3.6e12 })) {
-    it(`RP-90: stays exact and reports no loss with ${JSON.stringify(config)}`, async () => {
+    it(`RP-90: stays exact and reports no loss with ${JSON.stringify(config)}`, widens, async () => {
       await using story = await RepositoryStory.start("2.10");
       const { repository } = await longStream(story, config);
       await backUpOften(story, await story.openWriteOnly(repository), 20);

@@ -12,6 +12,7 @@ import { pasteIntoShell, runRelight } from "../support/relight-process.ts";
 import type { RepositoryStory } from "../support/repository-story.ts";
 import { openShop, orders, user } from "../support/shop.ts";
 import { createStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 
 /** Stops the server, removes a part of its store, and starts it again. */
 async function loseAtRestart({ server: { server, nc } }: RepositoryStory, ...path: readonly string[]): Promise<void> {
@@ -59,28 +60,32 @@ describe("a server that has lost streams", () => {
     assertSameStream(before, await readStream(nc, "ORDERS"));
   });
 
-  it("a store that is empty, where programs create everything anew: all streams are named, and nothing is forgotten", async () => {
-    await using story = await openShop("2.15");
-    const { nc, server } = story.server;
-    await publishAll(nc, [...orders(1, 20), user("alice", "green")]);
-    await story.backUp();
-    await loseAtRestart(story);
-    const lines = await relight(story, 16, "backup", "--json", "-s", server.url);
-    const { unexpected } = JSON.parse(lines.trimEnd()) as { readonly unexpected: readonly Unexpected[] };
-    assert.deepEqual(
-      unexpected.map(({ stream }) => stream),
-      ["KV_users", "OBJ_files", "ORDERS"],
-    );
+  it(
+    "a store that is empty, where programs create everything anew: all streams are named, and nothing is forgotten",
+    widens,
+    async () => {
+      await using story = await openShop("2.15");
+      const { nc, server } = story.server;
+      await publishAll(nc, [...orders(1, 20), user("alice", "green")]);
+      await story.backUp();
+      await loseAtRestart(story);
+      const lines = await relight(story, 16, "backup", "--json", "-s", server.url);
+      const { unexpected } = JSON.parse(lines.trimEnd()) as { readonly unexpected: readonly Unexpected[] };
+      assert.deepEqual(
+        unexpected.map(({ stream }) => stream),
+        ["KV_users", "OBJ_files", "ORDERS"],
+      );
 
-    await createStream(nc, { name: "ORDERS", subjects: ["orders.>"] });
-    await createStream(nc, { name: "KV_users", subjects: ["$KV.users.>"] });
-    await publishAll(nc, [...orders(1, 30), user("bob", "red"), user("eve", "blue")]);
-    const { text, offers } = await backUpAndForget(story);
-    assert.match(text, /^NOTE {4}ORDERS: .*\nNOTE {4}KV_users: |^NOTE {4}KV_users: .*\nNOTE {4}ORDERS: /m);
-    await undo(story, offers.find((command) => command.includes("ORDERS")) ?? assert.fail(text));
-    assert.equal((await readStream(nc, "ORDERS")).messages.length, 50);
-    await undo(story, offers.find((command) => command.includes("KV_users")) ?? assert.fail(text));
-    assert.equal((await readStream(nc, "KV_users")).messages.length, 3);
-    await story.restore({ streams: ["OBJ_files"] });
-  });
+      await createStream(nc, { name: "ORDERS", subjects: ["orders.>"] });
+      await createStream(nc, { name: "KV_users", subjects: ["$KV.users.>"] });
+      await publishAll(nc, [...orders(1, 30), user("bob", "red"), user("eve", "blue")]);
+      const { text, offers } = await backUpAndForget(story);
+      assert.match(text, /^NOTE {4}ORDERS: .*\nNOTE {4}KV_users: |^NOTE {4}KV_users: .*\nNOTE {4}ORDERS: /m);
+      await undo(story, offers.find((command) => command.includes("ORDERS")) ?? assert.fail(text));
+      assert.equal((await readStream(nc, "ORDERS")).messages.length, 50);
+      await undo(story, offers.find((command) => command.includes("KV_users")) ?? assert.fail(text));
+      assert.equal((await readStream(nc, "KV_users")).messages.length, 3);
+      await story.restore({ streams: ["OBJ_files"] });
+    },
+  );
 });

@@ -9,7 +9,7 @@ import { backupAccount } from "../../src/backup/account/backup-account.ts";
 import { fillAccount, smallStream } from "../support/fill-account.ts";
 import { startRelight } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { isLong, testedCases } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 const streams = 150;
@@ -50,7 +50,7 @@ describe("an account of many small streams", () => {
     assert.deepEqual(stored?.manifest?.moved, []);
   });
 
-  for (const flags of [[], ["--force"]]) {
+  for (const flags of testedCases<readonly string[]>([[]], ["--force"])) {
     it(`killed at any moment${flags.length > 0 ? ", with --force" : ""}, leaves only complete backups, and the next run removes the rest`, async () => {
       let killed = 0;
       let partly = 0;

@@ -6,6 +6,7 @@ import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { createStream, purgeStream } from "../support/stream-setup.ts";
+import { testedCases, widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 describe("a moment", () => {
@@ -27,7 +28,7 @@ describe("a moment", () => {
     return time;
   }
 
-  for (const isBackedUp of [true, false]) {
+  for (const isBackedUp of testedCases([true], false)) {
     it(`RP-41: after a KV bucket was created again has none of the old keys; backed up since: ${isBackedUp}`, async () => {
       const name = `again_${isBackedUp}`;
       const stream = `KV_${name}`;
@@ -49,7 +50,7 @@ describe("a moment", () => {
     });
   }
 
-  for (const flag of ["snapshot", "time"]) {
+  for (const flag of testedCases(["time"], "snapshot")) {
     it(`RP-41: after a rollback to a ${flag} has none of the values that it took back`, async () => {
       const stream = `KV_back_${flag}`;
       const bucket = await RawBucket.create(stage.nc, `back_${flag}`, { max_msgs_per_subject: 1 });
@@ -73,19 +74,23 @@ describe("a moment", () => {
     });
   }
 
-  it("after the undo of a deletion counts no skipped revision as a write, and warns of keys that were left out", async () => {
-    const bucket = await RawBucket.create(stage.nc, "undone");
-    await bucket.putAll({ a: "1", b: "1" });
-    await stage.expect(0, "backup", "KV_undone");
-    await jsRequest(stage.nc, "STREAM.DELETE.KV_undone");
-    await stage.expect(0, "undo", "undone", "--key", "a", "--yes");
-    const time = await moment();
-    await bucket.put("later", "1");
-    const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
-    assert.match(plan, /1 key is deleted.*with 1 message; .*whatever that restore left out/s);
-  });
+  it(
+    "after the undo of a deletion counts no skipped revision as a write, and warns of keys that were left out",
+    widens,
+    async () => {
+      const bucket = await RawBucket.create(stage.nc, "undone");
+      await bucket.putAll({ a: "1", b: "1" });
+      await stage.expect(0, "backup", "KV_undone");
+      await jsRequest(stage.nc, "STREAM.DELETE.KV_undone");
+      await stage.expect(0, "undo", "undone", "--key", "a", "--yes");
+      const time = await moment();
+      await bucket.put("later", "1");
+      const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
+      assert.match(plan, /1 key is deleted.*with 1 message; .*whatever that restore left out/s);
+    },
+  );
 
-  it("after a backup warns that purged keys may have been gone by then", async () => {
+  it("after a backup warns that purged keys may have been gone by then", widens, async () => {
     await (await RawBucket.create(stage.nc, "emptied")).put("key", "1");
     await stage.expect(0, "backup", "KV_emptied");
     await purgeStream(stage.nc, "KV_emptied");
@@ -93,7 +98,7 @@ describe("a moment", () => {
     assert.match(plan, /1 of the values were purged .* may have been gone at that time/);
   });
 
-  it("after a restore in which messages have expired takes the later ones from the next backup", async () => {
+  it("after a restore in which messages have expired takes the later ones from the next backup", widens, async () => {
     const bucket = await RawBucket.create(stage.nc, "aging", { max_msgs_per_subject: 1, allow_msg_ttl: true });
     await bucket.put("key", "old");
     await bucket.put("brief", "1", { "Nats-TTL": "3s" });
@@ -109,7 +114,7 @@ describe("a moment", () => {
     assert.deepEqual(await bucket.values(), { key: "good" });
   });
 
-  it("after a restore to a time has all that this has brought", async () => {
+  it("after a restore to a time has all that this has brought", widens, async () => {
     const bucket = await RawBucket.create(stage.nc, "timed", { max_msgs_per_subject: 1 });
     await bucket.put("host", "old");
     await stage.expect(0, "backup", "KV_timed");
@@ -124,7 +129,7 @@ describe("a moment", () => {
     assert.deepEqual(await bucket.values(), { host: "good", port: "good" });
   });
 
-  it("before a replacement is exact if a backup is between them", async () => {
+  it("before a replacement is exact if a backup is between them", widens, async () => {
     const bucket = await RawBucket.create(stage.nc, "replaced");
     await bucket.put("a", "1");
     const first = await moment();
@@ -138,17 +143,21 @@ describe("a moment", () => {
     assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
   });
 
-  it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
-    await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
-    await stage.expect(0, "backup", "KV_unclear");
-    await jsRequest(stage.nc, "STREAM.DELETE.KV_unclear");
-    const bucket = await RawBucket.create(stage.nc, "unclear", { max_msgs_per_subject: 1 });
-    for (const value of ["1", "2"]) await bucket.put("fresh", value);
-    const plan = await stage.expect(0, "undo", "unclear", "--at", await moment(), "--dry-run");
-    assert.match(plan, /1 of the values are from before the bucket's creation/);
-  });
+  it(
+    "in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's",
+    widens,
+    async () => {
+      await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
+      await stage.expect(0, "backup", "KV_unclear");
+      await jsRequest(stage.nc, "STREAM.DELETE.KV_unclear");
+      const bucket = await RawBucket.create(stage.nc, "unclear", { max_msgs_per_subject: 1 });
+      for (const value of ["1", "2"]) await bucket.put("fresh", value);
+      const plan = await stage.expect(0, "undo", "unclear", "--at", await moment(), "--dry-run");
+      assert.match(plan, /1 of the values are from before the bucket's creation/);
+    },
+  );
 
-  it("of a deleted KV bucket warns of a mirror that answers its reads with later values", async () => {
+  it("of a deleted KV bucket warns of a mirror that answers its reads with later values", widens, async () => {
     const bucket = await RawBucket.create(stage.nc, "gone", { allow_direct: true });
     await createStream(stage.nc, { name: "GONE_COPY", mirror: { name: "KV_gone" }, mirror_direct: true });
     await bucket.put("key", "good");
@@ -161,25 +170,29 @@ describe("a moment", () => {
   });
 
   for (const isDirect of [true, false]) {
-    it(`before a purge takes later keys from a mirror only if it answers the bucket's reads: ${isDirect}`, async () => {
-      const name = `purged_${isDirect}`;
-      const [stream, copy] = [`KV_${name}`, `COPY_${isDirect}`];
-      const bucket = await RawBucket.create(stage.nc, name, { allow_direct: isDirect });
-      await createStream(stage.nc, { name: copy, mirror: { name: stream }, mirror_direct: isDirect });
-      await bucket.put("good", "1");
-      await stage.expect(0, "backup", stream);
-      const time = await moment();
-      await bucket.put("bad", "x");
-      await stage.expect(0, "backup", stream);
-      const hasCopied = async (): Promise<void> =>
-        assert.equal((await stage.info(copy)).state.last_seq, await bucket.lastSequence());
-      await eventually(hasCopied);
-      await purgeStream(stage.nc, stream);
-      assert.match(await stage.expect(0, "undo", name, "--at", time, "--yes"), /its copy .* may have later values/);
-      await eventually(hasCopied);
-      const last = await jsRequest(stage.nc, `STREAM.MSG.GET.${copy}`, { last_by_subj: `$KV.${name}.bad` });
-      assert.equal((last.message as { data?: string }).data, isDirect ? undefined : btoa("x"));
-      assert.deepEqual(await bucket.values(), { good: "1" });
-    });
+    it(
+      `before a purge takes later keys from a mirror only if it answers the bucket's reads: ${isDirect}`,
+      widens,
+      async () => {
+        const name = `purged_${isDirect}`;
+        const [stream, copy] = [`KV_${name}`, `COPY_${isDirect}`];
+        const bucket = await RawBucket.create(stage.nc, name, { allow_direct: isDirect });
+        await createStream(stage.nc, { name: copy, mirror: { name: stream }, mirror_direct: isDirect });
+        await bucket.put("good", "1");
+        await stage.expect(0, "backup", stream);
+        const time = await moment();
+        await bucket.put("bad", "x");
+        await stage.expect(0, "backup", stream);
+        const hasCopied = async (): Promise<void> =>
+          assert.equal((await stage.info(copy)).state.last_seq, await bucket.lastSequence());
+        await eventually(hasCopied);
+        await purgeStream(stage.nc, stream);
+        assert.match(await stage.expect(0, "undo", name, "--at", time, "--yes"), /its copy .* may have later values/);
+        await eventually(hasCopied);
+        const last = await jsRequest(stage.nc, `STREAM.MSG.GET.${copy}`, { last_by_subj: `$KV.${name}.bad` });
+        assert.equal((last.message as { data?: string }).data, isDirect ? undefined : btoa("x"));
+        assert.deepEqual(await bucket.values(), { good: "1" });
+      },
+    );
   }
 });

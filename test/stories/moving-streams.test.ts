@@ -11,13 +11,13 @@ import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { deleteMessage, purgeStream } from "../support/stream-setup.ts";
-import { isLong } from "../support/tested-versions.ts";
+import { testedVersions } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 const mebibyte = 2 ** 20;
 const size = 24;
 const count = size * 64;
-const versions = isLong ? ["2.15", "2.14", "2.12", "2.11", "2.10", "2.9"] : ["2.15", "2.14"];
+const versions = testedVersions(["2.15"], "2.14", "2.12", "2.11", "2.10", "2.9");
 
 for (const version of versions) {
   describe(`a stream of nats-server ${version} that changes during its backup`, () => {

@@ -47,7 +47,7 @@ async function forge(path: string, format: "v1" | "v2", names: readonly string[]
   return writeBackup(path, archive, { format, config });
 }
 
-for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.14")) {
+for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.14")) {
   describe(`a backup with consumers whose names nats-server ${version} refuses`, () => {
     let story: StoryServer;
     before(async () => {

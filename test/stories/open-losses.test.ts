@@ -7,7 +7,7 @@ import { jsRequest } from "../support/js-request.ts";
 import { fetchMessages } from "../support/pull.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
-import { testedVersions } from "../support/tested-versions.ts";
+import { testedVersions, widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 interface Report {
@@ -106,7 +106,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       await stage.expect(0, "backup", "--fail-until-released");
     });
 
-    it("is not ended or opened by a copy, and is given up by the choice of an earlier time", async () => {
+    it("is not ended or opened by a copy, and is given up by the choice of an earlier time", widens, async () => {
       await stage.create("S");
       const early = await stage.publish("S.a", "early", 10);
       const chosen = await moment();
@@ -124,7 +124,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       await stage.expect(0, "backup", "--fail-until-released");
     });
 
-    it("is not given up by the replacement of the empty stream that an application has created", async () => {
+    it("is not given up by the replacement of the empty stream that an application has created", widens, async () => {
       await lose("S");
       await stage.create("S");
       const words = ["--subject", "S.urgent", "--if-exists", "replace", "--safety-dir", stage.path("safety")];
@@ -132,7 +132,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual(await alarms(), ["S"]);
     });
 
-    it("gives a queue the rest of its jobs, and none that it has finished since", async () => {
+    it("gives a queue the rest of its jobs, and none that it has finished since", widens, async () => {
       const texts = await lose("JOBS", { retention: "workqueue" });
       const report = await reportOf("restore", "latest", "JOBS", "--subject", "JOBS.urgent");
       await work(60);
@@ -142,7 +142,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual([await stage.texts("JOBS"), await alarms()], [texts.slice(0, 3), []]);
     });
 
-    it("keeps the other keys and objects after a restore of one", async () => {
+    it("keeps the other keys and objects after a restore of one", widens, async () => {
       const [bucket, store] = [await RawBucket.create(stage.nc, "conf"), await RawObjectStore.create(stage.nc, "docs")];
       const values = { a: "one", b: "two", c: "three" };
       await bucket.putAll(values);
@@ -157,27 +157,31 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual([await bucket.values(), await store.contents(), await alarms()], [values, values, []]);
     });
 
-    it("names the keys that an application has written again, with the command for their old values", async () => {
-      const bucket = await RawBucket.create(stage.nc, "conf");
-      await bucket.putAll({ pool: "tuned", same: "default", secret: "tuned" });
-      await stage.expect(0, "backup");
-      await remove("KV_conf");
-      await RawBucket.create(stage.nc, "conf");
-      await bucket.putAll({ pool: "default", same: "default", fresh: "default" });
-      await stage.expect(16, "backup");
-      const report = await reportOf("undo", "conf");
-      assert.deepEqual(
-        [report.back[0]?.count, report.only_in_backup[0]?.names, report.in_no_backup.length],
-        [1, ["pool"], 1],
-      );
-      assert.deepEqual(await alarms(), []);
-      await stage.expect(0, "backup");
-      await thinOut();
-      await follow(report);
-      assert.deepEqual(await bucket.values(), { pool: "tuned", same: "default", secret: "tuned", fresh: "default" });
-    });
+    it(
+      "names the keys that an application has written again, with the command for their old values",
+      widens,
+      async () => {
+        const bucket = await RawBucket.create(stage.nc, "conf");
+        await bucket.putAll({ pool: "tuned", same: "default", secret: "tuned" });
+        await stage.expect(0, "backup");
+        await remove("KV_conf");
+        await RawBucket.create(stage.nc, "conf");
+        await bucket.putAll({ pool: "default", same: "default", fresh: "default" });
+        await stage.expect(16, "backup");
+        const report = await reportOf("undo", "conf");
+        assert.deepEqual(
+          [report.back[0]?.count, report.only_in_backup[0]?.names, report.in_no_backup.length],
+          [1, ["pool"], 1],
+        );
+        assert.deepEqual(await alarms(), []);
+        await stage.expect(0, "backup");
+        await thinOut();
+        await follow(report);
+        assert.deepEqual(await bucket.values(), { pool: "tuned", same: "default", secret: "tuned", fresh: "default" });
+      },
+    );
 
-    it("counts what is in no backup only where the number is certain", async () => {
+    it("counts what is in no backup only where the number is certain", widens, async () => {
       for (const [name, config] of Object.entries({ NONE: {}, PLAIN: {}, LAST: { max_msgs_per_subject: 30 } })) {
         await stage.create(name, config);
         await stage.publish(`${name}.a`, "old", 20);
@@ -237,23 +241,27 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       }
     });
 
-    it("RP-87: loses nothing of the last backup while publishers go on, and names what no backup saw", async () => {
-      await stage.create("S");
-      const saved = await stage.publish("S.a", "old", 200);
-      await stage.expect(0, "backup");
-      await update("S", { max_msgs: 100 });
-      saved.push(...(await stage.publish("S.a", "new", 200)).slice(100));
-      await stage.expect(0, "backup");
-      const publisher = setInterval(() => stage.nc.publish("S.b", "live"), 20);
-      const report = await reportOf("undo", "S").finally(() => clearInterval(publisher));
-      assert.deepEqual(
-        (await stage.texts("S")).filter((text) => text !== "live"),
-        saved,
-      );
-      assert.equal(report.in_no_backup.length, 1);
-    });
+    it(
+      "RP-87: loses nothing of the last backup while publishers go on, and names what no backup saw",
+      widens,
+      async () => {
+        await stage.create("S");
+        const saved = await stage.publish("S.a", "old", 200);
+        await stage.expect(0, "backup");
+        await update("S", { max_msgs: 100 });
+        saved.push(...(await stage.publish("S.a", "new", 200)).slice(100));
+        await stage.expect(0, "backup");
+        const publisher = setInterval(() => stage.nc.publish("S.b", "live"), 20);
+        const report = await reportOf("undo", "S").finally(() => clearInterval(publisher));
+        assert.deepEqual(
+          (await stage.texts("S")).filter((text) => text !== "live"),
+          saved,
+        );
+        assert.equal(report.in_no_backup.length, 1);
+      },
+    );
 
-    it("lists the purge of a queue that a backup has followed, and names the time before it", async () => {
+    it("lists the purge of a queue that a backup has followed, and names the time before it", widens, async () => {
       await stage.create("JOBS", { retention: "workqueue" });
       await createConsumer(stage.nc, "JOBS", { durable_name: "worker" });
       const jobs = await stage.publish("JOBS.a", "job", 30);
@@ -271,7 +279,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.doesNotMatch(await stage.expect(0, "undo"), /JOBS/);
     });
 
-    it("RP-87: sets the limit back also if the undo is killed", async () => {
+    it("RP-87: sets the limit back also if the undo is killed", widens, async () => {
       await stage.create("S");
       const texts = await stage.publish("S.a", "old", 50);
       await stage.expect(0, "backup");
@@ -281,7 +289,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual(await stage.texts("S"), texts);
     });
 
-    it("takes no message of an earlier stream for a lost one with the same sequence", async () => {
+    it("takes no message of an earlier stream for a lost one with the same sequence", widens, async () => {
       await lose("S");
       await stage.create("S");
       await stage.publish("S.a", "second", 100);
@@ -294,7 +302,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual(await alarms(), ["S"]);
     });
 
-    it("RP-87: gives a bucket its TTL and its keys back", async () => {
+    it("RP-87: gives a bucket its TTL and its keys back", widens, async () => {
       const bucket = await RawBucket.create(stage.nc, "conf");
       await bucket.putAll({ a: "one", b: "two" });
       await stage.expect(0, "backup");

@@ -19,6 +19,7 @@ import { RepositoryStory } from "../support/repository-story.ts";
 import { SharedRepository, withConnection } from "../support/sites.ts";
 import { remembered } from "../support/sketch-situation.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 import { watchedStore } from "../support/watched-store.ts";
 
@@ -83,7 +84,7 @@ it("a restore of all streams creates one whose messages have all expired, with i
   await jsRequest(stage.nc, "CONSUMER.INFO.BRIEF.work");
 });
 
-it("a release counts although a backup that began before it ends after it", async () => {
+it("a release counts although a backup that began before it ends after it", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   for (const name of ["GONE", "PURGED"]) await stage.create(name).then(() => stage.publish(`${name}.a`, "old", 5));
   await stage.expect(0, "backup");
@@ -97,27 +98,31 @@ it("a release counts although a backup that began before it ends after it", asyn
   assert.doesNotMatch(await stage.expect(0, "backup", "--fail-until-released"), /LOSS/);
 });
 
-it("before any agent, the status goes by the file's target, and knows that the drill of setup has failed", async () => {
-  await using stage = await UndoStage.start({ version: "2.15" });
-  await stage.create("S");
-  await stage.publish("S.a", "old", 5);
-  const [home, file] = [stage.path("home"), stage.path("relight.yaml")];
-  await mkdir(home);
-  const run = (words: readonly string[], variables = {}) => startRelight(home, words, undefined, variables).ended;
-  const setup = ["setup", "--yes", "--server", stage.url, "-r", stage.path("own")];
-  assert.notEqual((await run(setup, { RELIGHT_DRILL_SPACE: "1" })).code, 0);
-  const status = await run(["status"]);
-  assert.deepEqual([status.code, /the drill of setup has failed/.test(status.stdout)], [3, true], status.stdout);
-  assert.equal((await run(["drill", "restore"])).code, 0);
-  assert.equal((await run(["status"])).code, 0);
+it(
+  "before any agent, the status goes by the file's target, and knows that the drill of setup has failed",
+  widens,
+  async () => {
+    await using stage = await UndoStage.start({ version: "2.15" });
+    await stage.create("S");
+    await stage.publish("S.a", "old", 5);
+    const [home, file] = [stage.path("home"), stage.path("relight.yaml")];
+    await mkdir(home);
+    const run = (words: readonly string[], variables = {}) => startRelight(home, words, undefined, variables).ended;
+    const setup = ["setup", "--yes", "--server", stage.url, "-r", stage.path("own")];
+    assert.notEqual((await run(setup, { RELIGHT_DRILL_SPACE: "1" })).code, 0);
+    const status = await run(["status"]);
+    assert.deepEqual([status.code, /the drill of setup has failed/.test(status.stdout)], [3, true], status.stdout);
+    assert.equal((await run(["drill", "restore"])).code, 0);
+    assert.equal((await run(["status"])).code, 0);
 
-  await stage.expect(0, "backup");
-  await writeFile(file, `server: ${stage.url}\nrepository: ${stage.path("repository")}\nlose at most: 5s\n`);
-  await sleep(5_100);
-  assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /more than the allowed 5 s/);
-});
+    await stage.expect(0, "backup");
+    await writeFile(file, `server: ${stage.url}\nrepository: ${stage.path("repository")}\nlose at most: 5s\n`);
+    await sleep(5_100);
+    assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /more than the allowed 5 s/);
+  },
+);
 
-it("a loss whose messages have expired since ends with its undo, unless max_age was lowered", async () => {
+it("a loss whose messages have expired since ends with its undo, unless max_age was lowered", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   const brief = { max_age: 6e9, duplicate_window: 1e9 };
   for (const [name, config] of Object.entries({ BRIEF: brief, LOWERED: {} })) {
@@ -137,7 +142,7 @@ it("a loss whose messages have expired since ends with its undo, unless max_age 
   assert.deepEqual(said.match(/(?<=LOSS +\S+\/)\w+/g), ["LOWERED"], said);
 });
 
-it("a cluster's ledger learns of an undo that has given messages new sequences", async () => {
+it("a cluster's ledger learns of an undo that has given messages new sequences", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   await stage.create("S");
   await stage.publish("S.old", "old", 20);
@@ -156,7 +161,7 @@ it("a cluster's ledger learns of an undo that has given messages new sequences",
 });
 
 for (const accident of ["DELETE", "PURGE"]) {
-  it(`a pack that is missing for a while does not end the loss of a ${accident}`, async () => {
+  it(`a pack that is missing for a while does not end the loss of a ${accident}`, widens, async () => {
     await using stage = await UndoStage.start({ version: "2.15" });
     await stage.create("S");
     await stage.publish("S.old", "old", 50);
@@ -174,19 +179,23 @@ for (const accident of ["DELETE", "PURGE"]) {
   });
 }
 
-it("on 2.10, a bucket whose keys were all written again is the same one after updates and restarts", async () => {
-  await using shared = await SharedRepository.start();
-  const place = await shared.place("one", "2.10");
-  const config = { name: "KV_beats", subjects: ["$KV.beats.>"], max_msgs_per_subject: 1 };
-  for (const action of ["CREATE", "UPDATE", "UPDATE", "UPDATE"]) {
-    await place.api(`STREAM.${action}.KV_beats`, config);
-    await withConnection(place.url, (nc) => new RawBucket(nc, config.name).put("pod", "alive"));
-    await shared.ends(0, place, "backup");
-    await place.restart();
-  }
-});
+it(
+  "on 2.10, a bucket whose keys were all written again is the same one after updates and restarts",
+  widens,
+  async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("one", "2.10");
+    const config = { name: "KV_beats", subjects: ["$KV.beats.>"], max_msgs_per_subject: 1 };
+    for (const action of ["CREATE", "UPDATE", "UPDATE", "UPDATE"]) {
+      await place.api(`STREAM.${action}.KV_beats`, config);
+      await withConnection(place.url, (nc) => new RawBucket(nc, config.name).put("pod", "alive"));
+      await shared.ends(0, place, "backup");
+      await place.restart();
+    }
+  },
+);
 
-it("verify names no snapshot that needs only whole segments of a damaged pack", async () => {
+it("verify names no snapshot that needs only whole segments of a damaged pack", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   for (const name of ["BIG", "TMP"]) await stage.create(name);
   await stage.nc.request("BIG.a", Array.from({ length: 500 }, () => crypto.randomUUID()).join(""));
@@ -204,20 +213,24 @@ it("verify names no snapshot that needs only whole segments of a damaged pack", 
   assert.doesNotMatch((await stage.run("status")).said, /damaged/);
 });
 
-it("a backup waits for the record of a merge that had nothing to change, but not for the rest of its run", async () => {
-  await using story = await RepositoryStory.start("2.15");
-  const { repository, server } = story;
-  const skipped = async (): Promise<string[]> =>
-    [...((await new FactReader(repository).read()).restoring ?? [])].sort();
-  let beforeRecord: readonly string[] = [];
-  const store = watchedStore(story.store, async ({ kind, name }, work) => {
-    if (kind === "put" && name.endsWith("-restore")) beforeRecord = await skipped();
-    return await work();
-  });
-  await using log = new RestoreLog(server.session, { repository: repository.through(store) });
-  await log.announce(["LARGE"]);
-  const after = { created: "", messages: 0, lastSequence: 0, lastTime: "" };
-  log.add({ stream: "KV_same", action: "keys", backups: [], returned: 0, after });
-  await log.settled();
-  assert.deepEqual([beforeRecord, await skipped()], [["$G/KV_same", "$G/LARGE"], ["$G/LARGE"]]);
-});
+it(
+  "a backup waits for the record of a merge that had nothing to change, but not for the rest of its run",
+  widens,
+  async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { repository, server } = story;
+    const skipped = async (): Promise<string[]> =>
+      [...((await new FactReader(repository).read()).restoring ?? [])].sort();
+    let beforeRecord: readonly string[] = [];
+    const store = watchedStore(story.store, async ({ kind, name }, work) => {
+      if (kind === "put" && name.endsWith("-restore")) beforeRecord = await skipped();
+      return await work();
+    });
+    await using log = new RestoreLog(server.session, { repository: repository.through(store) });
+    await log.announce(["LARGE"]);
+    const after = { created: "", messages: 0, lastSequence: 0, lastTime: "" };
+    log.add({ stream: "KV_same", action: "keys", backups: [], returned: 0, after });
+    await log.settled();
+    assert.deepEqual([beforeRecord, await skipped()], [["$G/KV_same", "$G/LARGE"], ["$G/LARGE"]]);
+  },
+);

@@ -3,7 +3,7 @@ import { after, describe, it } from "node:test";
 import { isLong, testSeed } from "../support/tested-versions.ts";
 import { tellStory } from "../support/two-sites/tell-story.ts";
 
-const stories = isLong ? 12 : 3;
+const stories = isLong ? 12 : 1;
 const steps = isLong ? 30 : 12;
 
 describe("two sites with random backups, failovers, rehearsals and accidents", () => {

@@ -15,6 +15,7 @@ import { addStream, infoOf, publishTo } from "../support/site/fill-site.ts";
 import { SiteStory } from "../support/site/site-story.ts";
 import { withConnection } from "../support/sites.ts";
 import { purgeStream, removeTemporaryStreams } from "../support/stream-setup.ts";
+import { testedCases, widens } from "../support/tested-versions.ts";
 import { UndoScene } from "../support/undo-scene.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
@@ -68,7 +69,7 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
     (await output("status", ...flags.slice(0, 2))).includes(`${name}: an undo or merge that began`),
   ];
 
-  for (const step of ["block", "delete"] as const) {
+  for (const step of testedCases<"block" | "delete">(["delete"], "block")) {
     it(`after the ${step}: a backup ends the note, and the next undo brings back both losses`, async () => {
       const { scene, texts } = await killedUndo(step.toUpperCase(), step);
       // This backup sees no open stream.
@@ -85,7 +86,7 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
     });
   }
 
-  it("needs no backup if the undo has never deleted the stream", async () => {
+  it("needs no backup if the undo has never deleted the stream", widens, async () => {
     const { scene, texts } = await killedUndo("OPENED", "block");
     await open(scene);
     await purgeStream(scene.nc, scene.name);
@@ -98,7 +99,7 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
     assert.deepEqual(await scene.texts(), texts);
   });
 
-  it("gives an undo with --to what only the killed one has saved", async () => {
+  it("gives an undo with --to what only the killed one has saved", widens, async () => {
     const { scene, texts, beforeLoss } = await killedUndo("TIMED", "delete");
     await scene.create();
     texts.push(...(await scene.publish(5)));
@@ -108,7 +109,7 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
   });
 });
 
-it("MG-30: a site's merge at a time gets what only a killed merge has saved", async () => {
+it("MG-30: a site's merge at a time gets what only a killed merge has saved", widens, async () => {
   await using story = await SiteStory.start({ version: "2.15", size: 1, accounts: ["SHOP"] });
   const { site } = story;
   const merge = ["--if-exists", "merge", "--yes", ...story.repository, ...site.flags];
@@ -130,7 +131,7 @@ it("MG-30: a site's merge at a time gets what only a killed merge has saved", as
   assert.equal((await infoOf(site, "SHOP/ORDERS")).state.messages, 39);
 });
 
-it("MG-30: other restores after a killed undo take neither the stream's subjects nor its name", async () => {
+it("MG-30: other restores after a killed undo take neither the stream's subjects nor its name", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.14" });
   await stage.create("S");
   const texts = await stage.publish("S.a", "old", 20);
@@ -157,7 +158,7 @@ it("MG-30: other restores after a killed undo take neither the stream's subjects
   assert.deepEqual(await stage.texts("S"), texts);
 });
 
-it("MG-30: a killed undo does not stop the restore of a stream that has taken over its subjects", async () => {
+it("MG-30: a killed undo does not stop the restore of a stream that has taken over its subjects", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.14" });
   await stage.create("S");
   await stage.publish("S.a", "old", 20);

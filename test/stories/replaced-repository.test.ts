@@ -7,6 +7,7 @@ import { AgentProcess } from "../support/agent-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { runRelight, startRelight } from "../support/relight-process.ts";
 import { SharedRepository, write } from "../support/sites.ts";
+import { widens } from "../support/tested-versions.ts";
 
 describe("a repository that is not encrypted, although a key is given", () => {
   it("RP-19: takes no messages from a command, the library or an agent that names a key, and can be read", async () => {
@@ -50,7 +51,7 @@ describe("a repository that is not encrypted, although a key is given", () => {
     assert.equal((await library.streams()).length, 1);
   });
 
-  it("RP-19: takes them with a key from the environment, and the agent raises an alarm", async () => {
+  it("RP-19: takes them with a key from the environment, and the agent raises an alarm", widens, async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place();
     await write(place.url, ["secret"]);

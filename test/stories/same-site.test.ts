@@ -16,13 +16,13 @@ import { addStream } from "../support/site/fill-site.ts";
 import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
 import { type Change, numbered, read, SharedRepository, withConnection, write } from "../support/sites.ts";
-import { testedVersions, widens } from "../support/tested-versions.ts";
+import { testedCases, testedVersions, widens } from "../support/tested-versions.ts";
 
 const real = numbered("real", 20);
 
 describe("a site stays the same", () => {
   for (const version of testedVersions(["2.15"], "2.9", "2.10", "2.12")) {
-    for (const name of ["prod", undefined]) {
+    for (const name of testedCases(["prod"], undefined)) {
       const site = name ?? "site-1";
       it(`ST-10: ${version}, ${name ? "with" : "without"} a name: through restarts and new addresses, also with a loss`, async () => {
         await using shared = await SharedRepository.start();
@@ -42,11 +42,11 @@ describe("a site stays the same", () => {
     }
   }
 
-  const totalLosses: readonly (readonly [string, string | undefined, Change])[] = [
-    ["under the old name at the old address", "prod", {}],
+  const totalLosses = testedCases<readonly [string, string | undefined, Change]>(
+    [["under the old name at the old address", "prod", {}]],
     ["at the old address under another name", "prod", { name: "rebuilt" }],
     ["at the old address without a name", undefined, {}],
-  ];
+  );
   for (const [title, name, change] of totalLosses) {
     it(`ST-11: through a total loss ${title}`, async () => {
       await using shared = await SharedRepository.start();
@@ -63,27 +63,31 @@ describe("a site stays the same", () => {
     });
   }
 
-  it("ST-11: through a total loss under the old name elsewhere, once a restore or a person has said so", async () => {
-    await using shared = await SharedRepository.start();
-    const place = await shared.place("prod");
-    await write(place.url, real);
-    await shared.backUp(place);
-    await place.restart({ newAddress: true, emptyDisk: true });
-    await shared.ends(0, place, "restore latest");
-    assert.match(await shared.ends(0, place, "backup"), /Site prod is now server prod at .*\nIt was server prod at /);
-    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "prod"]);
+  it(
+    "ST-11: through a total loss under the old name elsewhere, once a restore or a person has said so",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      const place = await shared.place("prod");
+      await write(place.url, real);
+      await shared.backUp(place);
+      await place.restart({ newAddress: true, emptyDisk: true });
+      await shared.ends(0, place, "restore latest");
+      assert.match(await shared.ends(0, place, "backup"), /Site prod is now server prod at .*\nIt was server prod at /);
+      assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "prod"]);
 
-    await place.restart({ newAddress: true, emptyDisk: true });
-    await write(place.url, ["after the loss"]);
-    assert.match(await shared.backUp(place), /^prod-\d claims prod$/);
-    assert.match(await shared.ends(16, place, "undo ORDERS --yes"), /an undo needs a decision/);
-    await shared.ends(0, place, "site move prod");
-    assert.equal(await shared.backUp(place), "prod: created-anew");
-    await shared.ends(0, place, "undo ORDERS --yes");
-    assert.deepEqual(await read(place.url), [...real, "after the loss"]);
-  });
+      await place.restart({ newAddress: true, emptyDisk: true });
+      await write(place.url, ["after the loss"]);
+      assert.match(await shared.backUp(place), /^prod-\d claims prod$/);
+      assert.match(await shared.ends(16, place, "undo ORDERS --yes"), /an undo needs a decision/);
+      await shared.ends(0, place, "site move prod");
+      assert.equal(await shared.backUp(place), "prod: created-anew");
+      await shared.ends(0, place, "undo ORDERS --yes");
+      assert.deepEqual(await read(place.url), [...real, "after the loss"]);
+    },
+  );
 
-  for (const flags of ["", "--site prod"]) {
+  for (const flags of testedCases([""], "--site prod")) {
     it(`ST-16: if a restart changes the times of creation, ${flags ? "with" : "without"} a name`, async () => {
       await using shared = await SharedRepository.start();
       const place = await shared.place("prod", "2.10");
@@ -107,7 +111,7 @@ describe("a site stays the same", () => {
     });
   }
 
-  it("ST-11: if restored servers later lose their last writes", async () => {
+  it("ST-11: if restored servers later lose their last writes", widens, async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("n1");
     await write(place.url, real);
@@ -123,7 +127,7 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(place), "n1: went-back");
   });
 
-  it("ST-10: if two hosts take turns on one disk", async () => {
+  it("ST-10: if two hosts take turns on one disk", widens, async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("a");
     for (const name of ["b", "a", "b"]) {
@@ -137,7 +141,7 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(place), "a: messages-lost");
   });
 
-  it("ST-16: through each cluster behind a gateway, also after a loss", async () => {
+  it("ST-16: through each cluster behind a gateway, also after a loss", widens, async () => {
     await using shared = await SharedRepository.start();
     await using clusters = await startGateways();
     const { east, west } = clusters;
@@ -150,7 +154,7 @@ describe("a site stays the same", () => {
     for (const cluster of [east, west, east]) assert.equal(await shared.backUp(cluster), "east");
   });
 
-  it("ST-10: if its disk moves to a server with another name and address", async () => {
+  it("ST-10: if its disk moves to a server with another name and address", widens, async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("old");
     await write(place.url, real);
@@ -228,24 +232,31 @@ describe("a site stays the same", () => {
     assert.equal(summaryOf(await relight(0, "backup", "--json", site.flags)).site, "n1");
   });
 
-  it("ST-12: on any servers that somebody gives its name, unless they had other streams at the time", async () => {
-    await using shared = await SharedRepository.start();
-    const [place, other] = [await shared.place("n1"), await shared.place("n2")];
-    await write(place.url, real);
-    await write(other.url, ["TEST"]);
-    assert.equal(await shared.backUp(place), "n1");
-    assert.equal(await shared.backUp(place, "--site prod"), "prod");
-    assert.match(await shared.ends(16, other, "backup --site prod --dry-run"), /two claims to site prod/);
-    assert.match(await shared.ends(1, place, "backup --site production"), /relight site rename prod production /);
-    assert.match(await shared.ends(2, other, "site move prod"), /had other streams while prod was backed up/);
-    await using session = await openTestSession(other.url);
-    const readOnly = await shared.open().then((whole) => whole.through(readOnlyStore(whole.store)));
-    await assert.rejects(moveSite({}, readOnly, { name: "prod", to: session, dryRun: false, agree: async () => {} }), {
-      code: "STORE_DENIED",
-    });
-    await place.restart({ name: "n3", newAddress: true, emptyDisk: true });
-    assert.equal(await shared.backUp(place, "--site prod"), "prod: vanished");
-  });
+  it(
+    "ST-12: on any servers that somebody gives its name, unless they had other streams at the time",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      const [place, other] = [await shared.place("n1"), await shared.place("n2")];
+      await write(place.url, real);
+      await write(other.url, ["TEST"]);
+      assert.equal(await shared.backUp(place), "n1");
+      assert.equal(await shared.backUp(place, "--site prod"), "prod");
+      assert.match(await shared.ends(16, other, "backup --site prod --dry-run"), /two claims to site prod/);
+      assert.match(await shared.ends(1, place, "backup --site production"), /relight site rename prod production /);
+      assert.match(await shared.ends(2, other, "site move prod"), /had other streams while prod was backed up/);
+      await using session = await openTestSession(other.url);
+      const readOnly = await shared.open().then((whole) => whole.through(readOnlyStore(whole.store)));
+      await assert.rejects(
+        moveSite({}, readOnly, { name: "prod", to: session, dryRun: false, agree: async () => {} }),
+        {
+          code: "STORE_DENIED",
+        },
+      );
+      await place.restart({ name: "n3", newAddress: true, emptyDisk: true });
+      assert.equal(await shared.backUp(place, "--site prod"), "prod: vanished");
+    },
+  );
 
   it("ST-13: snapshots without a site belong to the first one that continues them", async () => {
     await using shared = await SharedRepository.start();
@@ -260,7 +271,7 @@ describe("a site stays the same", () => {
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "prod"]);
   });
 
-  it("ST-13: an earlier release's last snapshot of other servers is no loss", async () => {
+  it("ST-13: an earlier release's last snapshot of other servers is no loss", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
     await write(prod.url, real);
@@ -291,7 +302,7 @@ describe("a site stays the same", () => {
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "staging", "staging", "prod"]);
   });
 
-  it("ST-10: through a server that its cluster does not announce, when no stream is left", async () => {
+  it("ST-10: through a server that its cluster does not announce, when no stream is left", widens, async () => {
     await using shared = await SharedRepository.start();
     await using cluster = await LocalCluster.start({ version: "2.10", node: () => ({ args: ["--no_advertise"] }) });
     const [first, second] = cluster.servers as [LocalServer, LocalServer];
@@ -303,7 +314,7 @@ describe("a site stays the same", () => {
     assert.deepEqual(await read(second.url), real);
   });
 
-  it("ST-10: through such a server with all accounts, when none of them has a stream", async () => {
+  it("ST-10: through such a server with all accounts, when none of them has a stream", widens, async () => {
     await using site = await TestSite.start({
       accounts: ["SHOP"],
       size: 3,
@@ -318,28 +329,32 @@ describe("a site stays the same", () => {
     assert.equal(summaryOf(await relight(0, "backup", "--json", through(2))).site, name);
   });
 
-  it("ST-10: through each server of a cluster and a replaced one, beside a cluster with the same names", async () => {
-    await using shared = await SharedRepository.start();
-    await using started = new AsyncDisposableStack();
-    const start = async (): Promise<LocalCluster> => started.use(await LocalCluster.start({ version: "2.15" }));
-    const [cluster, twin] = await Promise.all([start(), start()]);
-    await Promise.all([cluster.ready(), twin.ready()]);
-    await write(cluster.url, real, "ORDERS", 3);
-    const site = await shared.backUp(cluster.servers[0]);
-    await shared.ends(0, twin.servers[1], "restore latest");
-    await write(twin.url, ["TEST"]);
-    await write(cluster.url, ["real 21"]);
-    assert.equal(await shared.backUp(cluster.servers[1]), site);
-    assert.equal(await shared.backUp(twin.servers[1]), `${site}-2 claims ${site}`);
-    await shared.ends(0, cluster.servers[2], `site move ${site}`);
-    for (const server of cluster.servers) assert.equal(await shared.backUp(server), site);
-    assert.equal(await shared.backUp(twin.servers[2]), `${site}-2`);
-    const added = await cluster.add();
-    await cluster.ready();
-    await cluster.servers[0]?.kill();
-    await eventually(async () => assert.deepEqual(await read(added.url), [...real, "real 21"]));
-    assert.match(await shared.backUp(added), new RegExp(`^${site}(?:: failed)?$`));
-    assert.deepEqual(await shared.stored(site), [...real, "real 21"]);
-    assert.deepEqual(await shared.stored(`${site}-2`), [...real, "TEST"]);
-  });
+  it(
+    "ST-10: through each server of a cluster and a replaced one, beside a cluster with the same names",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      await using started = new AsyncDisposableStack();
+      const start = async (): Promise<LocalCluster> => started.use(await LocalCluster.start({ version: "2.15" }));
+      const [cluster, twin] = await Promise.all([start(), start()]);
+      await Promise.all([cluster.ready(), twin.ready()]);
+      await write(cluster.url, real, "ORDERS", 3);
+      const site = await shared.backUp(cluster.servers[0]);
+      await shared.ends(0, twin.servers[1], "restore latest");
+      await write(twin.url, ["TEST"]);
+      await write(cluster.url, ["real 21"]);
+      assert.equal(await shared.backUp(cluster.servers[1]), site);
+      assert.equal(await shared.backUp(twin.servers[1]), `${site}-2 claims ${site}`);
+      await shared.ends(0, cluster.servers[2], `site move ${site}`);
+      for (const server of cluster.servers) assert.equal(await shared.backUp(server), site);
+      assert.equal(await shared.backUp(twin.servers[2]), `${site}-2`);
+      const added = await cluster.add();
+      await cluster.ready();
+      await cluster.servers[0]?.kill();
+      await eventually(async () => assert.deepEqual(await read(added.url), [...real, "real 21"]));
+      assert.match(await shared.backUp(added), new RegExp(`^${site}(?:: failed)?$`));
+      assert.deepEqual(await shared.stored(site), [...real, "real 21"]);
+      assert.deepEqual(await shared.stored(`${site}-2`), [...real, "TEST"]);
+    },
+  );
 });

@@ -14,6 +14,7 @@ import { openTestSession } from "../support/open-test-session.ts";
 import { PageClient } from "../support/page-client.ts";
 import { pasteIntoShell, runRelight } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
+import { widens } from "../support/tested-versions.ts";
 
 const real = numbered("real", 20);
 const test = numbered("TEST", 5);
@@ -75,7 +76,7 @@ describe("two sites in one repository", () => {
     assert.match(await shared.ends(2, undefined, "ls latest"), /several sites: prod and staging\n/);
   });
 
-  it("ST-2: servers that only got restores, or were backed up while empty, make no restore ask", async () => {
+  it("ST-2: servers that only got restores, or were backed up while empty, make no restore ask", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, fresh] = [await shared.place("prod"), await shared.place("fresh")];
     await write(prod.url, real);

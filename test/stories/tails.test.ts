@@ -201,7 +201,7 @@ describe("a restore with a start", () => {
     assert.deepEqual([await work(stage.nc, "S", 0), await losses(stage)], [[], []]);
   });
 
-  it("TL-4: is no loss any more once max_age has passed", async (test) => {
+  it("TL-4: is no loss any more once max_age has passed", widens, async (test) => {
     await using stage = await start();
     await backedUp(stage, { max_age: 15e9 });
     await remove(stage, "S", "OTHER");

@@ -8,7 +8,7 @@ import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
 import { switchedAddress } from "../support/switched-address.ts";
-import { widens } from "../support/tested-versions.ts";
+import { isLong, testedCases, widens } from "../support/tested-versions.ts";
 
 const real = numbered("real", 20);
 const test = numbered("TEST", 5);
@@ -24,7 +24,7 @@ async function twins(shared: SharedRepository): Promise<Record<"prod" | "staging
 }
 
 describe("sites whose names do not tell them apart", () => {
-  for (const stream of ["ORDERS", "OTHER"]) {
+  for (const stream of testedCases(["ORDERS"], "OTHER")) {
     it(`ST-20: a stream ${stream} that was written at the same time and shares nothing is another site's`, async () => {
       await using shared = await SharedRepository.start();
       const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
@@ -63,33 +63,37 @@ describe("sites whose names do not tell them apart", () => {
   });
 
   for (const restarts of [false, true]) {
-    it(`ST-21: a twin at the same address is found out when production is back${restarts ? ", also after a restart" : ""}`, async () => {
-      await using shared = await SharedRepository.start();
-      const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
-      let behind = prod;
-      await using service = await switchedAddress(() => behind.url);
-      await write(prod.url, real);
-      await shared.backUp(service);
-      await write(staging.url, test);
-      behind = staging;
-      assert.match(await shared.backUp(service), /^nats-0: /);
-      if (restarts) await prod.restart();
-      behind = prod;
-      assert.match(await shared.ends(16, service, "undo ORDERS --yes"), /two claims/);
-      assert.equal(await shared.backUp(service), "nats-0-2 claims nats-0");
-      behind = staging;
-      await shared.ends(16, service, "backup");
-      await shared.ends(16, service, "undo ORDERS --yes");
-      assert.match(await shared.ends(0, undefined, "site move nats-0 --to nats-0-2"), /Set aside.*: 2 snapshots/);
-      assert.deepEqual(await shared.stored("nats-0"), real);
-      assert.match(await shared.backUp(service), /^new nats-0-\d$/);
-      behind = prod;
-      assert.equal(await shared.backUp(service), "nats-0");
-      assert.deepEqual([await read(prod.url), await read(staging.url)], [real, test]);
-    });
+    it(
+      `ST-21: a twin at the same address is found out when production is back${restarts ? ", also after a restart" : ""}`,
+      widens,
+      async () => {
+        await using shared = await SharedRepository.start();
+        const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+        let behind = prod;
+        await using service = await switchedAddress(() => behind.url);
+        await write(prod.url, real);
+        await shared.backUp(service);
+        await write(staging.url, test);
+        behind = staging;
+        assert.match(await shared.backUp(service), /^nats-0: /);
+        if (restarts) await prod.restart();
+        behind = prod;
+        assert.match(await shared.ends(16, service, "undo ORDERS --yes"), /two claims/);
+        assert.equal(await shared.backUp(service), "nats-0-2 claims nats-0");
+        behind = staging;
+        await shared.ends(16, service, "backup");
+        await shared.ends(16, service, "undo ORDERS --yes");
+        assert.match(await shared.ends(0, undefined, "site move nats-0 --to nats-0-2"), /Set aside.*: 2 snapshots/);
+        assert.deepEqual(await shared.stored("nats-0"), real);
+        assert.match(await shared.backUp(service), /^new nats-0-\d$/);
+        behind = prod;
+        assert.equal(await shared.backUp(service), "nats-0");
+        assert.deepEqual([await read(prod.url), await read(staging.url)], [real, test]);
+      },
+    );
   }
 
-  it("ST-21: so is an old host that returns under the names and the address of its replacement", async () => {
+  it("ST-21: so is an old host that returns under the names and the address of its replacement", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("nats-0"), await shared.place("nats-0")];
     let behind = east;
@@ -111,7 +115,7 @@ describe("sites whose names do not tell them apart", () => {
   });
 
   for (const step of ["site move prod", "forget --keep-last 1"]) {
-    it(`ST-21: so is one whose last messages no backup has any more, after ${step}`, async () => {
+    it(`ST-21: so is one whose last messages no backup has any more, after ${step}`, widens, async () => {
       await using shared = await SharedRepository.start();
       const [east, west] = [await shared.place("nats-0"), await shared.place("nats-0")];
       let behind = east;
@@ -136,7 +140,7 @@ describe("sites whose names do not tell them apart", () => {
   }
 
   for (const retention of ["limits", "workqueue"]) {
-    it(`ST-21: so is one whose stream with ${retention} has got further than its replacement's`, async () => {
+    it(`ST-21: so is one whose stream with ${retention} has got further than its replacement's`, widens, async () => {
       await using shared = await SharedRepository.start();
       const [east, west] = [await shared.place(), await shared.place()];
       await east.api("STREAM.CREATE.JOBS", { name: "JOBS", subjects: ["JOBS"], retention });
@@ -153,7 +157,7 @@ describe("sites whose names do not tell them apart", () => {
     });
   }
 
-  it("ST-23: production that has lost a stream is not the staging site that it has seeded", async () => {
+  it("ST-23: production that has lost a stream is not the staging site that it has seeded", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
     let behind = prod;
@@ -171,7 +175,7 @@ describe("sites whose names do not tell them apart", () => {
     assert.equal(await shared.backUp(service, "--site prod"), "prod: vanished");
   });
 
-  it("ST-21: no member of a cluster that a site has left takes it back before its next backup", async () => {
+  it("ST-21: no member of a cluster that a site has left takes it back before its next backup", widens, async () => {
     await using shared = await SharedRepository.start();
     await using east = await LocalCluster.start({ version: "2.15" });
     await using west = await LocalCluster.start({ version: "2.15" });
@@ -207,7 +211,7 @@ describe("sites whose names do not tell them apart", () => {
   });
 
   const names = { "other names": ["prod", "staging"], "no names": [], "the same names": ["nats-0", "nats-0"] };
-  for (const [title, [first, second]] of Object.entries(names)) {
+  for (const [title, [first, second]] of Object.entries(names).slice(0, isLong ? undefined : 1)) {
     it(`ST-23: a staging site that was restored from production is another site, with ${title}`, async () => {
       await using shared = await SharedRepository.start();
       const [prod, staging] = [await shared.place(first), await shared.place(second)];
@@ -235,20 +239,24 @@ describe("sites whose names do not tell them apart", () => {
   }
 
   for (const isAlive of [true, false]) {
-    it(`ST-23: a restarted twin with all messages of a production that is ${isAlive ? "idle is a question" : "gone is the site"}`, async () => {
-      await using shared = await SharedRepository.start();
-      const [prod, twin] = [await shared.place("nats-0"), await shared.place("nats-0")];
-      await write(prod.url, real);
-      await shared.backUp(prod);
-      await shared.ends(0, twin, "restore latest");
-      if (isAlive) await shared.backUp(prod);
-      await write(twin.url, test);
-      await twin.restart();
-      assert.equal(await shared.backUp(twin), isAlive ? "nats-0-2 claims nats-0" : "nats-0");
-    });
+    it(
+      `ST-23: a restarted twin with all messages of a production that is ${isAlive ? "idle is a question" : "gone is the site"}`,
+      widens,
+      async () => {
+        await using shared = await SharedRepository.start();
+        const [prod, twin] = [await shared.place("nats-0"), await shared.place("nats-0")];
+        await write(prod.url, real);
+        await shared.backUp(prod);
+        await shared.ends(0, twin, "restore latest");
+        if (isAlive) await shared.backUp(prod);
+        await write(twin.url, test);
+        await twin.restart();
+        assert.equal(await shared.backUp(twin), isAlive ? "nats-0-2 claims nats-0" : "nats-0");
+      },
+    );
   }
 
-  it("ST-23: production keeps its history if it was restarted after the restore of its twin", async () => {
+  it("ST-23: production keeps its history if it was restarted after the restore of its twin", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
     await write(prod.url, real);
@@ -274,7 +282,7 @@ describe("sites whose names do not tell them apart", () => {
       outcome: claim,
     },
   ]) {
-    it(`ST-23: a twin whose first restore was before production's last backup ${title}`, async () => {
+    it(`ST-23: a twin whose first restore was before production's last backup ${title}`, widens, async () => {
       await using shared = await SharedRepository.start();
       const { prod, staging } = await twins(shared);
       await staging.api("STREAM.DELETE.ORDERS");

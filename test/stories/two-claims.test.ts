@@ -16,6 +16,7 @@ import { releasedSample } from "../support/released-samples.ts";
 import { startRelight } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
 import { switchedAddress } from "../support/switched-address.ts";
+import { testedCases, widens } from "../support/tested-versions.ts";
 import { failOver, idsOf, later, named, real } from "../support/two-sites/fail-over.ts";
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
 
@@ -44,7 +45,7 @@ describe("a backup only adds", () => {
     assert.ok(objects.length >= 5);
   });
 
-  for (const names of [["east", "west"], ["n1", "n1"], []]) {
+  for (const names of testedCases([["n1", "n1"]], ["east", "west"], [])) {
     it(`ST-24: an old host that returns is a question, with servers ${names.join(" and ") || "without names"}`, async () => {
       await using shared = await SharedRepository.start();
       const { east, west } = await failOver(shared, names);
@@ -82,24 +83,28 @@ describe("a backup only adds", () => {
     });
   }
 
-  it("ST-25: servers that a move has left are a question at a new address, also with all the site's backups", async () => {
-    await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("n1"), await shared.place("n1")];
-    await write(east.url, real);
-    await shared.backUp(east, named);
-    await shared.ends(0, west, "restore latest");
-    await shared.ends(0, west, "site move prod");
-    await shared.backUp(west, named);
-    await east.restart({ newAddress: true });
-    assert.match(await shared.backUp(east, named), / claims prod$/);
-    await shared.ends(0, undefined, "site keep prod");
-    await write(west.url, later);
-    await shared.backUp(west, named);
-    await west.restart({ newAddress: true });
-    assert.equal(await shared.backUp(west, named), "prod");
-  });
+  it(
+    "ST-25: servers that a move has left are a question at a new address, also with all the site's backups",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      const [east, west] = [await shared.place("n1"), await shared.place("n1")];
+      await write(east.url, real);
+      await shared.backUp(east, named);
+      await shared.ends(0, west, "restore latest");
+      await shared.ends(0, west, "site move prod");
+      await shared.backUp(west, named);
+      await east.restart({ newAddress: true });
+      assert.match(await shared.backUp(east, named), / claims prod$/);
+      await shared.ends(0, undefined, "site keep prod");
+      await write(west.url, later);
+      await shared.backUp(west, named);
+      await west.restart({ newAddress: true });
+      assert.equal(await shared.backUp(west, named), "prod");
+    },
+  );
 
-  it("ST-24: a claim names the other claims that its answer would end", async () => {
+  it("ST-24: a claim names the other claims that its answer would end", widens, async () => {
     await using shared = await SharedRepository.start();
     const twin = await shared.place("n1");
     await write(twin.url, ["TWIN"]);
@@ -108,24 +113,28 @@ describe("a backup only adds", () => {
     assert.match(printed, /Besides those, the servers of n1 claim to be prod.*read those first: relight site ls/s);
   });
 
-  it("ST-25: an old disk with messages from after a move is not that of the servers that were left", async () => {
-    await using shared = await SharedRepository.start();
-    const prod = await shared.place("n1");
-    await write(prod.url, real);
-    await shared.backUp(prod, named);
-    await prod.restart();
-    await shared.ends(0, prod, "site move prod --yes");
-    await write(prod.url, later);
-    await shared.backUp(prod, named);
-    const old = join(shared.directory, "old-disk");
-    await cp(prod.disk, old, { recursive: true });
-    await write(prod.url, ["last"]);
-    await shared.backUp(prod, named);
-    await prod.restart({ emptyDisk: true }, () => cp(old, prod.disk, { recursive: true }));
-    assert.equal(await shared.backUp(prod, named), "prod: went-back");
-  });
+  it(
+    "ST-25: an old disk with messages from after a move is not that of the servers that were left",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      const prod = await shared.place("n1");
+      await write(prod.url, real);
+      await shared.backUp(prod, named);
+      await prod.restart();
+      await shared.ends(0, prod, "site move prod --yes");
+      await write(prod.url, later);
+      await shared.backUp(prod, named);
+      const old = join(shared.directory, "old-disk");
+      await cp(prod.disk, old, { recursive: true });
+      await write(prod.url, ["last"]);
+      await shared.backUp(prod, named);
+      await prod.restart({ emptyDisk: true }, () => cp(old, prod.disk, { recursive: true }));
+      assert.equal(await shared.backUp(prod, named), "prod: went-back");
+    },
+  );
 
-  it("ST-25: a twin that was dismissed does not get the site when it is built again", async () => {
+  it("ST-25: a twin that was dismissed does not get the site when it is built again", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, twin] = [await shared.place("n1"), await shared.place("n1")];
     for (const place of [prod, twin]) await write(place.url, place === prod ? real : later);
@@ -136,20 +145,24 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(1, twin, `backup ${named}`), /is not site prod/);
   });
 
-  it("ST-22: a stranger's snapshot is set aside also if the site's own server was purged meanwhile", async () => {
-    await using shared = await SharedRepository.start();
-    const [east, other] = [await shared.place("east"), await shared.place("other")];
-    await write(east.url, real);
-    await shared.backUp(east, named);
-    await write(other.url, ["stranger"]);
-    await shared.backUp(other, named);
-    await east.api("STREAM.PURGE.ORDERS");
-    await east.restart();
-    await shared.backUp(east, named);
-    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.* 1 snapshot/);
-  });
+  it(
+    "ST-22: a stranger's snapshot is set aside also if the site's own server was purged meanwhile",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      const [east, other] = [await shared.place("east"), await shared.place("other")];
+      await write(east.url, real);
+      await shared.backUp(east, named);
+      await write(other.url, ["stranger"]);
+      await shared.backUp(other, named);
+      await east.api("STREAM.PURGE.ORDERS");
+      await east.restart();
+      await shared.backUp(east, named);
+      assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.* 1 snapshot/);
+    },
+  );
 
-  it("ST-24: an old host that returns is a question also if no restore was recorded", async () => {
+  it("ST-24: an old host that returns is a question also if no restore was recorded", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];
     await write(east.url, real);
@@ -162,7 +175,7 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(east, named), "east claims prod");
   });
 
-  it("ST-24: purged servers at the address of their twin are not taken for that one", async () => {
+  it("ST-24: purged servers at the address of their twin are not taken for that one", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("n1"), await shared.place("n1")];
     let behind = staging;
@@ -180,20 +193,24 @@ describe("a backup only adds", () => {
   });
 
   for (const when of ["before", "after"])
-    it(`ST-23: a rehearsal that is restarted under another name and address ${when} the site's next backup does not take it`, async () => {
-      await using shared = await SharedRepository.start();
-      const [prod, rehearsal] = [await shared.place("a"), await shared.place("b")];
-      await write(prod.url, real);
-      await shared.backUp(prod, named);
-      await shared.ends(0, rehearsal, "restore latest");
-      await write(rehearsal.url, ["TEST"]);
-      if (when === "after") await shared.backUp(prod, named);
-      await rehearsal.restart({ name: "c" });
-      await using elsewhere = await switchedAddress(() => rehearsal.url);
-      assert.match(await shared.backUp(elsewhere), /claims prod$/);
-    });
+    it(
+      `ST-23: a rehearsal that is restarted under another name and address ${when} the site's next backup does not take it`,
+      widens,
+      async () => {
+        await using shared = await SharedRepository.start();
+        const [prod, rehearsal] = [await shared.place("a"), await shared.place("b")];
+        await write(prod.url, real);
+        await shared.backUp(prod, named);
+        await shared.ends(0, rehearsal, "restore latest");
+        await write(rehearsal.url, ["TEST"]);
+        if (when === "after") await shared.backUp(prod, named);
+        await rehearsal.restart({ name: "c" });
+        await using elsewhere = await switchedAddress(() => rehearsal.url);
+        assert.match(await shared.backUp(elsewhere), /claims prod$/);
+      },
+    );
 
-  it("ST-23: nor does staging that was refreshed from it", async () => {
+  it("ST-23: nor does staging that was refreshed from it", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place(undefined), await shared.place(undefined)];
     await write(prod.url, real);
@@ -213,7 +230,7 @@ describe("a backup only adds", () => {
     }
   });
 
-  it("ST-24: retention keeps the last backup of a claimant, so its loss shows after the answer", async () => {
+  it("ST-24: retention keeps the last backup of a claimant, so its loss shows after the answer", widens, async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);
     await east.api("STREAM.PURGE.ORDERS");
@@ -223,7 +240,7 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(east, named), "prod: messages-lost");
   });
 
-  it("ST-25: servers that a site has left do not become another one by a stream from there", async () => {
+  it("ST-25: servers that a site has left do not become another one by a stream from there", widens, async () => {
     await using shared = await SharedRepository.start();
     const [old, staging, spare] = [await shared.place(), await shared.place(), await shared.place("spare")];
     await write(old.url, real);
@@ -237,7 +254,7 @@ describe("a backup only adds", () => {
     assert.doesNotMatch(await shared.backUp(old), /^staging/);
   });
 
-  it("ST-22: a move back names the backups of those servers that stay set aside", async () => {
+  it("ST-22: a move back names the backups of those servers that stay set aside", widens, async () => {
     await using shared = await SharedRepository.start();
     const { east, west } = await failOver(shared);
     const id = (await idsOf(shared)).at(-1);
@@ -246,7 +263,7 @@ describe("a backup only adds", () => {
     assert.equal((await shared.json<"site move">(west, "site move prod --yes")).still_aside, id);
   });
 
-  it("ST-25: a move leaves the losses of the site that it ends open", async () => {
+  it("ST-25: a move leaves the losses of the site that it ends open", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];
     await write(east.url, real);
@@ -261,7 +278,7 @@ describe("a backup only adds", () => {
     await shared.ends(0, undefined, "status --site west");
   });
 
-  it("ST-25: a restore after a move names the newer backup that the servers made as another site", async () => {
+  it("ST-25: a restore after a move names the newer backup that the servers made as another site", widens, async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);
     await shared.backUp(east, named);
@@ -270,7 +287,7 @@ describe("a backup only adds", () => {
     assert.match(printed, new RegExp(`give its id: ${(await idsOf(shared)).at(-1)}`));
   });
 
-  it("ST-24: another name for restarted servers is a question, and hides no loss", async () => {
+  it("ST-24: another name for restarted servers is a question, and hides no loss", widens, async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("n1");
     await write(place.url, real);
@@ -316,7 +333,7 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(west, named), "prod");
   });
 
-  it("ST-25: a site that goes back to its old host with a restore keeps its whole history", async () => {
+  it("ST-25: a site that goes back to its old host with a restore keeps its whole history", widens, async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);
     assert.equal(await shared.backUp(east, named), "east claims prod");
@@ -400,7 +417,7 @@ describe("a backup only adds", () => {
     await shared.ends(0, undefined, "verify --read-data");
   });
 
-  it("ST-25: the new servers of a site may take the address of those that it has left", async () => {
+  it("ST-25: the new servers of a site may take the address of those that it has left", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("n1"), await shared.place("n1")];
     let behind = east;
@@ -416,7 +433,7 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(service, named), "prod");
   });
 
-  it("ST-2: a restore onto the host of a dismissed rehearsal asks for the site", async () => {
+  it("ST-2: a restore onto the host of a dismissed rehearsal asks for the site", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, lab] = [await shared.place("n1"), await shared.place("n1")];
     await write(prod.url, real);
@@ -429,7 +446,7 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(2, lab, "restore latest"), /not in use.*--site/s);
   });
 
-  it("ST-22: a failback that lacks the last backups of the other servers sets those aside", async () => {
+  it("ST-22: a failback that lacks the last backups of the other servers sets those aside", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];
     await write(east.url, real);
@@ -446,7 +463,7 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
   });
 
-  it("ST-22: so does a failback that has merged an earlier backup of theirs", async () => {
+  it("ST-22: so does a failback that has merged an earlier backup of theirs", widens, async () => {
     await using shared = await SharedRepository.start();
     const { east, west } = await failOver(shared);
     const earlier = (await idsOf(shared)).at(-1);
@@ -457,7 +474,7 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
   });
 
-  it("ST-15: an agent's retention deletes nothing of a site that is in question", async () => {
+  it("ST-15: an agent's retention deletes nothing of a site that is in question", widens, async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);
     for (const text of ["one", "two"]) {
@@ -473,7 +490,7 @@ describe("a backup only adds", () => {
     assert.equal(await forgotten(), 1);
   });
 
-  it("ST-23: a clone with other server names and a name of its own does not take an unnamed site", async () => {
+  it("ST-23: a clone with other server names and a name of its own does not take an unnamed site", widens, async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("main");
     await write(place.url, real);
@@ -482,7 +499,7 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(place, "--site staging"), "new staging");
   });
 
-  it("ST-22: a move to an empty host with an old name sets nothing aside", async () => {
+  it("ST-22: a move to an empty host with an old name sets nothing aside", widens, async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];
     await write(east.url, real);

@@ -10,6 +10,7 @@ import { publishAll } from "../support/publish.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
 import { purged } from "../support/purged-stream.ts";
 import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
+import { testedCases, testedVersions, widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 describe("the surroundings of an undo", () => {
@@ -25,7 +26,7 @@ describe("the surroundings of an undo", () => {
     return [config.description, config.inactive_threshold, config.max_expires];
   };
 
-  for (const storage of ["file", "memory"]) {
+  for (const storage of testedCases(["file"], "memory")) {
     it(`MG-45: an ephemeral consumer outlasts a hold that is longer than its threshold, in ${storage} storage`, async () => {
       await using own = await UndoStage.start({ version: "2.15" });
       const old = await purged(own, "S", { storage });
@@ -47,7 +48,7 @@ describe("the surroundings of an undo", () => {
     });
   }
 
-  it("MG-45: the plan names a consumer that the stream's limits do not let it keep", async () => {
+  it("MG-45: the plan names a consumer that the stream's limits do not let it keep", widens, async () => {
     await purged(stage, "BRIEF", { consumer_limits: { inactive_threshold: 50e9 } });
     await createConsumer(stage.nc, "BRIEF", { durable_name: "work" });
     await using _worker = new Fetcher(stage.nc, "BRIEF", "work");
@@ -55,7 +56,7 @@ describe("the surroundings of an undo", () => {
     await eventually(async () => assert.match(await stage.expect(0, "undo", "BRIEF", "--dry-run"), warning));
   });
 
-  it("MG-45: a worker that starts during the hold is held too", async () => {
+  it("MG-45: a worker that starts during the hold is held too", widens, async () => {
     await using own = await UndoStage.start({ version: "2.15" });
     await purged(own, "S");
     for (const name of ["early", "late"]) await createConsumer(own.nc, "S", { durable_name: name });
@@ -69,7 +70,7 @@ describe("the surroundings of an undo", () => {
     assert.ok(!answers.includes("Consumer Deleted"), answers.join());
   });
 
-  it("MG-47: a client may delete its ephemeral consumer during the hold", async () => {
+  it("MG-47: a client may delete its ephemeral consumer during the hold", widens, async () => {
     await purged(stage, "TMP");
     await createConsumer(stage.nc, "TMP", { name: "work", inactive_threshold: 30e9 });
     stage.nc.subscribe("tmp", { callback: () => {} });
@@ -84,7 +85,7 @@ describe("the surroundings of an undo", () => {
     assert.doesNotMatch(await stage.expect(0, "undo", "TMP", "--yes"), /WRONG|no worker/);
   });
 
-  it("MG-46: a cancel gives a consumer its threshold back also without a worker", async () => {
+  it("MG-46: a cancel gives a consumer its threshold back also without a worker", widens, async () => {
     await purged(stage, "KEPT");
     const description = "kept by a swap of relight; inactive_threshold was 50000000000";
     await createConsumer(stage.nc, "KEPT", { durable_name: "work", description, inactive_threshold: 3_600e9 });
@@ -92,7 +93,7 @@ describe("the surroundings of an undo", () => {
     assert.deepEqual(await settingsOf("KEPT"), [undefined, 50e9, undefined]);
   });
 
-  it("MG-47: a stream that an append has filled through republish is named", async () => {
+  it("MG-47: a stream that an append has filled through republish is named", widens, async () => {
     await stage.create("SMALL", { subjects: ["small.>"], max_msgs: 30 });
     await purged(stage, "R", { republish: { src: ">", dest: "small.>" } });
     assert.match(
@@ -101,28 +102,36 @@ describe("the surroundings of an undo", () => {
     );
   });
 
-  it("MG-47: so is one that was full before, one with a limit for each subject, and a copy of such a one", async () => {
-    await stage.create("ROLLING", { subjects: ["rolling.>"], max_msgs: 20 });
-    await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
-    await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
-    const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
-    assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
-  });
+  it(
+    "MG-47: so is one that was full before, one with a limit for each subject, and a copy of such a one",
+    widens,
+    async () => {
+      await stage.create("ROLLING", { subjects: ["rolling.>"], max_msgs: 20 });
+      await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
+      await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
+      const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
+      assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
+    },
+  );
 
-  it("MG-47: so is a subject that refuses messages, but no limit that is far away, and a small queue refuses the append", async () => {
-    const perSubject = { max_msgs_per_subject: 25, discard: "new", discard_new_per_subject: true };
-    await stage.create("PART", { subjects: ["part.>"], ...perSubject });
-    await purged(stage, "R3", { republish: { src: ">", dest: "part.>" } });
-    const copies = { QUEUE: { retention: "workqueue", max_msgs: 10 }, WIDE: { max_msgs_per_subject: 1e6 } };
-    for (const [name, config] of Object.entries(copies))
-      await createStream(stage.nc, { name, sources: [{ name: "R3" }], ...config });
-    await stage.publish("R3.new", "new", 5);
-    await eventually(async () => assert.equal((await stage.info("QUEUE")).state.messages, 5));
-    assert.match(await stage.expect(1, "undo", "R3", "--append", "--yes"), /"QUEUE" gets them too, has no room/);
-    await jsRequest(stage.nc, "STREAM.DELETE.QUEUE");
-    const said = await stage.expect(3, "undo", "R3", "--append", "--yes");
-    assert.deepEqual(said.match(/(?<=WRONG: ")\w+/g)?.sort(), ["PART"]);
-  });
+  it(
+    "MG-47: so is a subject that refuses messages, but no limit that is far away, and a small queue refuses the append",
+    widens,
+    async () => {
+      const perSubject = { max_msgs_per_subject: 25, discard: "new", discard_new_per_subject: true };
+      await stage.create("PART", { subjects: ["part.>"], ...perSubject });
+      await purged(stage, "R3", { republish: { src: ">", dest: "part.>" } });
+      const copies = { QUEUE: { retention: "workqueue", max_msgs: 10 }, WIDE: { max_msgs_per_subject: 1e6 } };
+      for (const [name, config] of Object.entries(copies))
+        await createStream(stage.nc, { name, sources: [{ name: "R3" }], ...config });
+      await stage.publish("R3.new", "new", 5);
+      await eventually(async () => assert.equal((await stage.info("QUEUE")).state.messages, 5));
+      assert.match(await stage.expect(1, "undo", "R3", "--append", "--yes"), /"QUEUE" gets them too, has no room/);
+      await jsRequest(stage.nc, "STREAM.DELETE.QUEUE");
+      const said = await stage.expect(3, "undo", "R3", "--append", "--yes");
+      assert.deepEqual(said.match(/(?<=WRONG: ")\w+/g)?.sort(), ["PART"]);
+    },
+  );
 
   it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
     const old = await purged(stage, "K");
@@ -145,39 +154,51 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(0, "undo", "K", "--cancel"), /No undo of "K" is unfinished/);
   });
 
-  it("MG-45: a consumer is released although its application has overwritten the description during the hold", async () => {
-    await purged(stage, "EDITED");
-    await createConsumer(stage.nc, "EDITED", { durable_name: "work", max_expires: 60e9, inactive_threshold: 3_600e9 });
-    await stage.publish("EDITED.new", "new", 1);
-    await answer(stage.nc, await fetchMessages(stage.nc, "EDITED", "work", 1));
-    // The hold lasts as long as this pull waits.
-    const pull = JSON.stringify({ batch: 1, expires: 60e9 });
-    const waiting = stage.nc.subscribe("edited.pull");
-    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.EDITED.work", pull, { reply: "edited.pull" });
-    const undoing = stage.withoutWaiting("undo", "EDITED", "--yes");
-    await eventually(async () => assert.equal((await consumerOf("EDITED")).config.max_expires, 1e6), 10);
-    const config = { ...(await consumerOf("EDITED")).config, description: "billing" };
-    await jsRequest(stage.nc, "CONSUMER.CREATE.EDITED.work", { stream_name: "EDITED", config, action: "update" });
-    waiting.unsubscribe();
-    await undoing;
-    assert.deepEqual(await settingsOf("EDITED"), ["billing", 3_600e9, 60e9]);
-  });
+  it(
+    "MG-45: a consumer is released although its application has overwritten the description during the hold",
+    widens,
+    async () => {
+      await purged(stage, "EDITED");
+      await createConsumer(stage.nc, "EDITED", {
+        durable_name: "work",
+        max_expires: 60e9,
+        inactive_threshold: 3_600e9,
+      });
+      await stage.publish("EDITED.new", "new", 1);
+      await answer(stage.nc, await fetchMessages(stage.nc, "EDITED", "work", 1));
+      // The hold lasts as long as this pull waits.
+      const pull = JSON.stringify({ batch: 1, expires: 60e9 });
+      const waiting = stage.nc.subscribe("edited.pull");
+      stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.EDITED.work", pull, { reply: "edited.pull" });
+      const undoing = stage.withoutWaiting("undo", "EDITED", "--yes");
+      await eventually(async () => assert.equal((await consumerOf("EDITED")).config.max_expires, 1e6), 10);
+      const config = { ...(await consumerOf("EDITED")).config, description: "billing" };
+      await jsRequest(stage.nc, "CONSUMER.CREATE.EDITED.work", { stream_name: "EDITED", config, action: "update" });
+      waiting.unsubscribe();
+      await undoing;
+      assert.deepEqual(await settingsOf("EDITED"), ["billing", 3_600e9, 60e9]);
+    },
+  );
 
-  it("MG-47: the jobs of a queue that only a source reads are appended, because a swap would put them behind it", async () => {
-    await stage.create("FEED", { retention: "workqueue" });
-    const old = await stage.publish("FEED.old", "old", 5);
-    await stage.expect(0, "backup", "FEED");
-    await purgeStream(stage.nc, "FEED");
-    await createStream(stage.nc, { name: "DRAIN", sources: [{ name: "FEED" }] });
-    const fresh = await stage.publish("FEED.new", "new", 1);
-    await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), fresh));
-    await stage.run("backup", "FEED");
-    assert.match(await stage.expect(1, "undo", "FEED", "--yes"), /only "DRAIN" reads the queue.*--append/s);
-    await stage.expect(0, "undo", "FEED", "--append", "--yes");
-    await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), [...fresh, ...old]));
-  });
+  it(
+    "MG-47: the jobs of a queue that only a source reads are appended, because a swap would put them behind it",
+    widens,
+    async () => {
+      await stage.create("FEED", { retention: "workqueue" });
+      const old = await stage.publish("FEED.old", "old", 5);
+      await stage.expect(0, "backup", "FEED");
+      await purgeStream(stage.nc, "FEED");
+      await createStream(stage.nc, { name: "DRAIN", sources: [{ name: "FEED" }] });
+      const fresh = await stage.publish("FEED.new", "new", 1);
+      await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), fresh));
+      await stage.run("backup", "FEED");
+      assert.match(await stage.expect(1, "undo", "FEED", "--yes"), /only "DRAIN" reads the queue.*--append/s);
+      await stage.expect(0, "undo", "FEED", "--append", "--yes");
+      await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), [...fresh, ...old]));
+    },
+  );
 
-  it("MG-45: the run after a kill brings back an ephemeral consumer that had no pull waiting", async () => {
+  it("MG-45: the run after a kill brings back an ephemeral consumer that had no pull waiting", widens, async () => {
     const old = await purged(stage, "IDLE");
     await createConsumer(stage.nc, "IDLE", { name: "work", inactive_threshold: 3_600e9 });
     await stage.kill(({ text }) => text.startsWith("$JS.API.STREAM.RESTORE.IDLE "), "undo", "IDLE", "--yes");
@@ -192,7 +213,7 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /warning: the stream will be at its max_msgs.*WRONG: "FULL" has reached max_msgs/s);
   });
 
-  it("MG-47: so does a stream that republishes into a swapped one meanwhile", async () => {
+  it("MG-47: so does a stream that republishes into a swapped one meanwhile", widens, async () => {
     await stage.create("SENDER", { republish: { src: "SENDER.>", dest: "FED.>" } });
     await stage.create("QUIET", { retention: "workqueue", republish: { src: "QUIET.rare", dest: "FED.rare" } });
     await stage.create("FAN", { republish: { src: "FAN.>", dest: "fan.>" } });
@@ -205,7 +226,7 @@ describe("the surroundings of an undo", () => {
     assert.doesNotMatch(said, /lacks what "(?:QUIET|FAN)"|unknown/);
   });
 
-  it("MG-47: also if that one has overwritten those messages since", async () => {
+  it("MG-47: also if that one has overwritten those messages since", widens, async () => {
     await stage.create("VALUES", { max_msgs_per_subject: 1, republish: { src: "VALUES.>", dest: "AUDIT.>" } });
     await purged(stage, "AUDIT");
     await stage.publish("VALUES.static", "old", 1);
@@ -214,7 +235,7 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /WRONG: "AUDIT" lacks what "VALUES"/);
   });
 
-  it("MG-47: also if the undo was killed, whether it is then finished or cancelled", async () => {
+  it("MG-47: also if the undo was killed, whether it is then finished or cancelled", widens, async () => {
     for (const [name, flag] of [
       ["DONE", "--yes"],
       ["GONE", "--yes"],
@@ -236,7 +257,7 @@ describe("the surroundings of an undo", () => {
     }
   });
 
-  it("MG-47: the plan and the result both name the old messages that do not fit", async () => {
+  it("MG-47: the plan and the result both name the old messages that do not fit", widens, async () => {
     await purged(stage, "TIGHT", { max_msgs: 20 });
     await stage.publish("TIGHT.new", "new", 5);
     const said = await stage.expect(0, "undo", "TIGHT", "--yes");
@@ -246,7 +267,7 @@ describe("the surroundings of an undo", () => {
     );
   });
 
-  it("the plan names a consumer that may start again by its policy", async () => {
+  it("the plan names a consumer that may start again by its policy", widens, async () => {
     await purged(stage, "NEWEST");
     await createConsumer(stage.nc, "NEWEST", {
       durable_name: "work",
@@ -257,7 +278,7 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(0, "undo", "NEWEST", "--dry-run"), /warning: consumer "work": no delivery yet/);
   });
 
-  it("the plan of a purged stream of counters says that they have begun again", async () => {
+  it("the plan of a purged stream of counters says that they have begun again", widens, async () => {
     await stage.create("SUMS", { allow_msg_counter: true });
     const add = (): Promise<unknown> => new RawBucket(stage.nc, "SUMS").publish("SUMS.a", "", { "Nats-Incr": "+1" });
     await add();
@@ -267,7 +288,7 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(0, "undo", "SUMS", "--dry-run"), /warning: counters that began again/);
   });
 
-  it("MG-47: the plan of a stream with sources names who may get a message twice", async () => {
+  it("MG-47: the plan of a stream with sources names who may get a message twice", widens, async () => {
     await stage.create("PART_OF");
     await purged(stage, "SUM", { sources: [{ name: "PART_OF" }] });
     await stage.create("DOWN", { sources: [{ name: "SUM" }] });
@@ -278,7 +299,7 @@ describe("the surroundings of an undo", () => {
     );
   });
 
-  it("MG-47: but not one that republishes only during the hold", async () => {
+  it("MG-47: but not one that republishes only during the hold", widens, async () => {
     await stage.create("EARLY", { republish: { src: "EARLY.>", dest: "HELD.>" } });
     await purged(stage, "HELD");
     await createConsumer(stage.nc, "HELD", { durable_name: "work" });
@@ -296,18 +317,18 @@ describe("the surroundings of an undo", () => {
     assert.doesNotMatch(said, /WRONG/);
   });
 
-  it("MG-47: a queue in which an append has filled a subject makes the exit code 3", async () => {
+  it("MG-47: a queue in which an append has filled a subject makes the exit code 3", widens, async () => {
     await purged(stage, "EACH", { retention: "workqueue", max_msgs_per_subject: 20 });
     assert.match(await stage.expect(3, "undo", "EACH", "--append", "--yes"), /WRONG: .*max_msgs_per_subject/s);
   });
 
-  it("MG-47: so does a queue that an append has filled", async () => {
+  it("MG-47: so does a queue that an append has filled", widens, async () => {
     await purged(stage, "JOBS", { retention: "workqueue", max_msgs: 25 });
     await stage.publish("JOBS.new", "new", 5);
     assert.match(await stage.expect(3, "undo", "JOBS", "--append", "--yes"), /WRONG: "JOBS" has reached max_msgs, so/);
   });
 
-  it("MG-47: so does a consumer that is gone afterwards", async () => {
+  it("MG-47: so does a consumer that is gone afterwards", widens, async () => {
     await purged(stage, "GONE");
     await createConsumer(stage.nc, "GONE", { durable_name: "work" });
     const callback = (): void => void jsRequest(stage.nc, "CONSUMER.DELETE.GONE.work");
@@ -316,7 +337,7 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(3, "undo", "GONE", "--yes", "--append"), /WRONG: consumer "work" is gone/);
   });
 
-  it("MG-47: so does a mirror that is ahead of the stream of an append", async () => {
+  it("MG-47: so does a mirror that is ahead of the stream of an append", widens, async () => {
     await stage.create("NEW");
     await stage.publish("NEW.old", "old", 20);
     await createStream(stage.nc, { name: "NEW_COPY", mirror: { name: "NEW" } });
@@ -329,7 +350,7 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /warning: its copy "NEW_COPY" has seen sequence 20.*WRONG: its copy "NEW_COPY"/s);
   });
 
-  it("says that appended jobs are gone again, and brings them back with --to", async () => {
+  it("says that appended jobs are gone again, and brings them back with --to", widens, async () => {
     await stage.create("Q", { retention: "workqueue" });
     await createConsumer(stage.nc, "Q", { durable_name: "work" });
     const old = await stage.publish("Q.old", "old", 5);
@@ -343,7 +364,7 @@ describe("the surroundings of an undo", () => {
     assert.deepEqual(await stage.texts("Q"), old);
   });
 
-  it("finds the purge of one consumer's messages beside a busy consumer", async () => {
+  it("finds the purge of one consumer's messages beside a busy consumer", widens, async () => {
     await stage.create("I", { retention: "interest" });
     for (const name of ["a", "b"])
       await createConsumer(stage.nc, "I", { durable_name: name, filter_subject: `I.${name}` });
@@ -356,26 +377,30 @@ describe("the surroundings of an undo", () => {
     assert.deepEqual(await stage.texts("I"), old);
   });
 
-  it("counts the keys of a mass deletion whose values are in doubt, and offers a time before that", async () => {
-    const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
-    const all = (value: string) => Object.fromEntries(keys.map((key) => [key, value]));
-    const cases = [
-      ["short", 1, /200 keys may get too old a value: 200 later writes.*--at (\S+Z)/],
-      ["long", 5, /200 keys will get a value from just before the deletion.*--at (\S+Z)/],
-    ] as const;
-    for (const [name, history, warning] of cases) {
-      const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });
-      await bucket.putAll(all("good"));
-      await sleep(5);
-      await bucket.put("other", "good");
-      await stage.expect(0, "backup", bucket.stream);
-      await sleep(5);
-      for (const key of keys) await bucket.put(key, "tombstone").then(() => bucket.delete(key));
-      const said = await stage.expect(0, "undo", bucket.stream, "--dry-run");
-      await stage.run("undo", bucket.stream, "--yes", "--to", warning.exec(said)?.[1] ?? assert.fail(said));
-      assert.deepEqual(await bucket.values(), { ...all("good"), other: "good" });
-    }
-  });
+  it(
+    "counts the keys of a mass deletion whose values are in doubt, and offers a time before that",
+    widens,
+    async () => {
+      const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
+      const all = (value: string) => Object.fromEntries(keys.map((key) => [key, value]));
+      const cases = [
+        ["short", 1, /200 keys may get too old a value: 200 later writes.*--at (\S+Z)/],
+        ["long", 5, /200 keys will get a value from just before the deletion.*--at (\S+Z)/],
+      ] as const;
+      for (const [name, history, warning] of cases) {
+        const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });
+        await bucket.putAll(all("good"));
+        await sleep(5);
+        await bucket.put("other", "good");
+        await stage.expect(0, "backup", bucket.stream);
+        await sleep(5);
+        for (const key of keys) await bucket.put(key, "tombstone").then(() => bucket.delete(key));
+        const said = await stage.expect(0, "undo", bucket.stream, "--dry-run");
+        await stage.run("undo", bucket.stream, "--yes", "--to", warning.exec(said)?.[1] ?? assert.fail(said));
+        assert.deepEqual(await bucket.values(), { ...all("good"), other: "good" });
+      }
+    },
+  );
 });
 
 describe("copies on a server that tests the headers of a message again", () => {
@@ -406,32 +431,37 @@ describe("copies on a server that tests the headers of a message again", () => {
   });
 });
 
-it("MG-47: on 2.10, a mirror that lacks the revisions of a bucket is named, and one that skips a subject is not", async () => {
-  await using stage = await UndoStage.start({ version: "2.10" });
-  const bucket = await RawBucket.create(stage.nc, "conf");
-  const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
-  await bucket.putAll(Object.fromEntries(keys.map((key) => [key, "v"])));
-  await stage.expect(0, "backup");
-  for (const key of keys) await bucket.delete(key);
-  await bucket.put("later", "v");
-  await createStream(stage.nc, { name: "LATE", mirror: { name: "KV_conf", opt_start_seq: 41 } });
-  await eventually(async () => assert.equal((await stage.info("LATE")).state.last_seq, 41));
-  await createStream(stage.nc, { name: "WHOLE", mirror: { name: "KV_conf" } });
-  await createStream(stage.nc, { name: "FAR", mirror: { name: "WHOLE" }, max_msgs: 1 });
-  await eventually(async () => assert.equal((await stage.info("FAR")).state.last_seq, 41));
-  const said = await stage.expect(3, "undo", "conf", "--yes");
-  for (const name of ["LATE", "FAR"]) assert.ok(said.includes(`"${name}" has stopped at message 42, which has`), said);
+it(
+  "MG-47: on 2.10, a mirror that lacks the revisions of a bucket is named, and one that skips a subject is not",
+  widens,
+  async () => {
+    await using stage = await UndoStage.start({ version: "2.10" });
+    const bucket = await RawBucket.create(stage.nc, "conf");
+    const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
+    await bucket.putAll(Object.fromEntries(keys.map((key) => [key, "v"])));
+    await stage.expect(0, "backup");
+    for (const key of keys) await bucket.delete(key);
+    await bucket.put("later", "v");
+    await createStream(stage.nc, { name: "LATE", mirror: { name: "KV_conf", opt_start_seq: 41 } });
+    await eventually(async () => assert.equal((await stage.info("LATE")).state.last_seq, 41));
+    await createStream(stage.nc, { name: "WHOLE", mirror: { name: "KV_conf" } });
+    await createStream(stage.nc, { name: "FAR", mirror: { name: "WHOLE" }, max_msgs: 1 });
+    await eventually(async () => assert.equal((await stage.info("FAR")).state.last_seq, 41));
+    const said = await stage.expect(3, "undo", "conf", "--yes");
+    for (const name of ["LATE", "FAR"])
+      assert.ok(said.includes(`"${name}" has stopped at message 42, which has`), said);
 
-  await purged(stage, "S");
-  const transforms = [{ src: "S.new", dest: "copy" }];
-  await createStream(stage.nc, { name: "PART", mirror: { name: "S", subject_transforms: transforms } });
-  await publishAll(stage.nc, [{ subject: "S.other", payload: "x", headers: [["Nats-Expected-Stream", "S"]] }]);
-  await stage.expect(0, "undo", "S", "--append", "--yes");
-});
+    await purged(stage, "S");
+    const transforms = [{ src: "S.new", dest: "copy" }];
+    await createStream(stage.nc, { name: "PART", mirror: { name: "S", subject_transforms: transforms } });
+    await publishAll(stage.nc, [{ subject: "S.other", payload: "x", headers: [["Nats-Expected-Stream", "S"]] }]);
+    await stage.expect(0, "undo", "S", "--append", "--yes");
+  },
+);
 
 describe("the copies of an interest stream", { concurrency: true }, () => {
   for (const version of ["2.10", "2.15"]) {
-    it(`MG-42: miss nothing that its worker takes after its swap, on ${version}`, async () => {
+    it(`MG-42: miss nothing that its worker takes after its swap, on ${version}`, widens, async () => {
       await using stage = await UndoStage.start({ version });
       await stage.create("S", { retention: "interest" });
       await createConsumer(stage.nc, "S", { durable_name: "work" });
@@ -452,33 +482,37 @@ describe("the copies of an interest stream", { concurrency: true }, () => {
 describe("room that other streams have reserved", () => {
   const [mebibyte, store] = [2 ** 20, 40 * 2 ** 20];
 
-  it("MG-41: a cluster's stream is not deleted if it could not come back, and an append needs no such room", async () => {
-    await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
-    await stage.create("S");
-    const old = await stage.publish("S.old", "old", 10, 50_000);
-    await stage.expect(0, "backup");
-    await purgeStream(stage.nc, "S");
-    await stage.create("R", { max_bytes: store - 5 * mebibyte });
-    const fresh = await stage.publish("S.new", "new", 80, 100_000);
-    assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
-    await stage.expect(0, "undo", "S", "--yes", "--append");
-    assert.deepEqual(
-      [await stage.texts("S"), await stage.streamNames()],
-      [
-        [...fresh, ...old],
-        ["R", "S"],
-      ],
-    );
-  });
+  it(
+    "MG-41: a cluster's stream is not deleted if it could not come back, and an append needs no such room",
+    widens,
+    async () => {
+      await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
+      await stage.create("S");
+      const old = await stage.publish("S.old", "old", 10, 50_000);
+      await stage.expect(0, "backup");
+      await purgeStream(stage.nc, "S");
+      await stage.create("R", { max_bytes: store - 5 * mebibyte });
+      const fresh = await stage.publish("S.new", "new", 80, 100_000);
+      assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
+      await stage.expect(0, "undo", "S", "--yes", "--append");
+      assert.deepEqual(
+        [await stage.texts("S"), await stage.streamNames()],
+        [
+          [...fresh, ...old],
+          ["R", "S"],
+        ],
+      );
+    },
+  );
 
-  it("MG-41: nor is a small one, if all is reserved", async () => {
+  it("MG-41: nor is a small one, if all is reserved", widens, async () => {
     await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
     await purged(stage, "S");
     await stage.create("R", { max_bytes: store });
     assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
   });
 
-  for (const version of ["2.10", "2.15"]) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`MG-49: a backup fits onto the server that it came from, on ${version}`, async () => {
       await using stage = await UndoStage.start({ version, maxFileStore: store });
       const streams = { A: store - 8 * mebibyte, B: 4 * mebibyte, C: -1 };
@@ -501,7 +535,7 @@ describe("room that other streams have reserved", () => {
   }
 });
 
-it("MG-47: on 2.10, the plan names a work queue that the swapped stream copies", async () => {
+it("MG-47: on 2.10, the plan names a work queue that the swapped stream copies", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.10" });
   await stage.create("WQ", { retention: "workqueue" });
   await purged(stage, "ALL", { sources: [{ name: "WQ" }] });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { LeaderContents } from "../ask-leader.ts";
+import { testedCases } from "../tested-versions.ts";
 import { type Evidence, judgeStream } from "./judge-round.ts";
 import { planRound, type Round } from "./plan-round.ts";
 import { playRounds, tellRound } from "./play-rounds.ts";
@@ -67,7 +68,7 @@ describe("random accidents", () => {
       appends: true,
       kill: { after: "append", requests: 5, isSent: true },
     };
-    for (const played of await playRounds([killed, queue, appended]))
+    for (const played of await playRounds(testedCases([killed], queue, appended)))
       assert.deepEqual([played.faults, played.wasKilled], [[], true], tellRound(played).join("\n"));
   });
 });

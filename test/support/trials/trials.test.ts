@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { isLong } from "../tested-versions.ts";
 import { planRound } from "./plan-round.ts";
 import { playRound } from "./play-round.ts";
 
@@ -10,7 +11,7 @@ const rounds = [
 ] as const;
 
 describe("a random disaster", () => {
-  for (const [version, seed, what] of rounds) {
+  for (const [version, seed, what] of rounds.slice(0, isLong ? undefined : 1)) {
     it(`CA-14, seed ${seed} on ${version}: ${what}`, async () => {
       const { story, faults } = await playRound(planRound(seed), version);
       assert.deepEqual(faults, [], story.join("\n"));
