@@ -33,8 +33,9 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
   ],
 
   "finding a loss": [
-    "src/backup/repository/store-stream.ts",
-    "src/backup/repository/judge-history.ts",
+    "src/backup/repository/decide-reading.ts",
+    "src/backup/repository/decide-backup.ts",
+    "src/backup/repository/decide-history.ts",
     "src/backup/loss/compare-states.ts",
     "src/restore/losses/judge-loss.ts",
   ],

@@ -1,22 +1,28 @@
-import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
-import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
-import { hasOpenLoss, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
-import { packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { formerConsumers } from "../loss/former-consumers.ts";
-import { limitsLowered } from "../loss/limits-lowered.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
-import { type ComparedStream, compareWithBackup } from "./compare-with-backup.ts";
+import { compareWithBackup } from "./compare-with-backup.ts";
 import { readConsumerStates } from "./consumer-states.ts";
-import { findConsumersAhead, skippingText } from "./consumers-ahead.ts";
+import { findConsumersAhead } from "./consumers-ahead.ts";
+import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
+import {
+  type FirstLook,
+  hasDoubt,
+  isStale,
+  lastBackupOf,
+  recordToContinue,
+  sameStreamBackup,
+  unchangedEntry,
+  waitsForRestore,
+} from "./decide-reading.ts";
 import { sizeDisagrees } from "./disagreement.ts";
-import { comparedInFull, overdue } from "./due-slice.ts";
-import { expiredHistories, withoutExpired } from "./expired-history.ts";
+import { expiredHistories } from "./expired-history.ts";
+import type { Loss } from "./find-loss.ts";
 import type { JudgedBy } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
 import { judgeHistory } from "./judge-history.ts";
@@ -47,146 +53,77 @@ export async function storeStream(
   listed: StreamInfo,
   judgedBy: JudgedBy | undefined,
 ): Promise<StoredInRun | undefined> {
-  const { entry: before, loss } = judgedBy ?? {};
-  const { session, repository, account, isSafety } = context;
-  const { name } = listed.config;
-  const intact = before && (await readIntact(repository, before.record, context.damaged));
-  const known = intact?.record;
-  const last = before && known && { entry: before, record: known };
-  const current = await compareWithBackup(context, listed, known);
-  const { seen, consumers, missing, isUnchanged, disagrees } = current;
-  const isHeld = consumers.some(({ config }) => isHeldConsumer(config));
-  const unexpected: Unexpected[] = [];
-  const note = (code: Unexpected["code"], text: string): void =>
-    void unexpected.push({ account, stream: name, code, text });
-  if (missing.length > 0) {
-    note(
-      "consumers-missing",
-      `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`,
-    );
+  const { session, account } = context;
+  const stream = listed.config.name;
+  const look = await lookAt(context, listed, judgedBy);
+  if (!look) return undefined;
+  const isHeld = look.consumers.some(({ config }) => isHeldConsumer(config));
+  const named = ({ code, text }: Loss): Unexpected => ({ account, stream, code, text });
+
+  const unchanged = unchangedEntry(look, context);
+  if (unchanged) {
+    return { entry: unchanged, how: "unchanged", unexpected: notesOf(look, look.intact?.record).map(named), isHeld };
   }
-  if ((disagrees || (before && hasOpenLoss(before))) && context.restores.postpones({ account, stream: name }))
-    return undefined;
-  const ahead = await findConsumersAhead(context, session, seen.info, consumers);
-  const noteSkipping = (former: StreamRecord["former"]): void => {
-    const text = skippingText(ahead, former);
-    if (text) note("consumer-ahead", text);
-  };
-  const isInDoubt = disagrees || (before !== undefined && context.isSuspect(before));
-  const early: CheckedBackup | undefined =
+
+  const reading = await readChanges(context, look);
+  if (!reading) return undefined;
+  const server = { serverVersion: session.api.serverVersion.text, serverId: session.api.connection.info?.server_id };
+  const backup = decideBackup({ ...context, stream, ...server }, look, reading);
+  const addedBytes = storedBytesOf(reading.stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
+  const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
+  const entry = { ...backup.entry, record, packs };
+  const unexpected = notesOf(look, backup.record, reading).map(named);
+  context.progress.finish(entry, unexpected.length > 0);
+  return { entry, how: reading.how, unexpected, isHeld };
+}
+
+/** Compares a stream with its last backup. Returns undefined if a restore is changing the stream. */
+async function lookAt(
+  context: StoreContext,
+  listed: StreamInfo,
+  judgedBy: JudgedBy | undefined,
+): Promise<FirstLook | undefined> {
+  const { session, repository, account, restores } = context;
+  const { entry: before, loss } = judgedBy ?? {};
+  const intact = before && (await readIntact(repository, before.record, context.damaged));
+  const current = { before, intact, loss, ...(await compareWithBackup(context, listed, intact?.record)) };
+  if (waitsForRestore(current) && restores.postpones({ account, stream: listed.config.name })) return undefined;
+  const { info } = current.seen;
+  const ahead = await findConsumersAhead(context, session, info, current.consumers);
+  const last = lastBackupOf(current);
+  const isInDoubt = hasDoubt(current, context.isSuspect);
+  const checked: CheckedBackup | undefined =
     last && loss?.diverged !== undefined
       ? { kind: "diverged", reason: loss.diverged }
-      : last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
-  const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
-  const isAheadKnown = ahead.every((one) =>
-    known?.former?.some(({ name, cause }) => name === one && cause === "ahead"),
-  );
-  const expired = expiredHistories(context, seen.info);
-  if (
-    before &&
-    !before.beforeLosses?.some((time) => expired.has(time)) &&
-    intact?.isWhole &&
-    isUnchanged &&
-    isRight &&
-    isAheadKnown &&
-    context.restores.since(before).length === 0
-  ) {
-    noteSkipping(known?.former);
-    const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared, isSafety };
-    return { entry, how: "unchanged", unexpected, isHeld };
-  }
-  const exactConsumers = await readConsumerStates(context, seen.info, consumers);
-  // Consumers may have moved on since the stream was asked, and a comparison takes time. So it is asked again.
-  const isStale = exactConsumers !== undefined || (early !== undefined && early.kind !== "unread");
-  const first = isStale ? await seeStream(session, name, context.now, context) : seen;
+      : last && (await checkBackup(context, last, { info, isInDoubt }));
+  const expired = expiredHistories(context, info);
+  return { ...current, ahead, isInDoubt, checked, expired, restores: before ? restores.since(before) : [] };
+}
+
+/** Stores the messages of a stream that has changed, and judges its history. Returns undefined as `lookAt` does. */
+async function readChanges(
+  context: StoreContext,
+  look: FirstLook,
+): Promise<(Reading & Pick<StoredChanges, "how">) | undefined> {
+  const { seen, isInDoubt } = look;
+  const last = lastBackupOf(look);
+  const exactConsumers = await readConsumerStates(context, seen.info, look.consumers);
+  const first = isStale(look, exactConsumers !== undefined)
+    ? await seeStream(context.session, seen.info.config.name, context.now, context)
+    : seen;
   const { stored, how, checked } =
-    last && early
-      ? await storeChanges(context, first, { last, checked: early, isInDoubt })
+    last && look.checked
+      ? await storeChanges(context, first, { last, checked: look.checked, isInDoubt })
       : await storeFirst(context, first);
-  const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const continued = checked?.kind === "diverged" ? undefined : last;
-  const keys = await judgeKeys(context, continued, stored);
-  const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: loss?.lost };
+  const keys = await judgeKeys(context, sameStreamBackup(last, checked), stored);
+  const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: look.loss?.lost };
   const history = last && (await judgeHistory(context, last, judged));
-  if (last && history === undefined) return undefined;
-  const { notes = [], difference, pinned, start, beforeLosses: losses = before?.beforeLosses } = history ?? {};
-  const beforeLosses = losses?.filter((time) => !expired.has(time));
-  if (difference) await ifWritable(markDifference(repository, difference));
-  for (const { code, text } of notes) note(code, text);
-  if (stored.incomplete) note("incomplete", stored.incomplete);
-  const earlier = (known?.before ?? []).filter(({ isRestart }) => !(isRestart && pinned?.isRestart));
-  if (pinned && before && known) {
-    // The older losses name their own packs.
-    const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
-    const kept = start ?? { record: before.record, packs, takenAt: known.takenAt, followed: loss?.followed };
-    earlier.unshift({ ...kept, ...pinned });
-  } else if (keys.deletion && earlier[0]?.deletion) {
-    const { deletion, reason } = earlier[0];
-    earlier[0] = { ...earlier[0], deletion: { ...deletion, ...keys.deletion }, reason: keys.reason ?? reason };
-  }
-  const former = formerConsumers(
-    last && { record: last.record, takenAt: last.entry.takenAt, restores: context.restores.since(last.entry) },
-    { config: info.config, consumers, ahead, sequences: live, isContinued: continued !== undefined, at: takenAt },
-  );
-  noteSkipping(former);
+  if (last && !history) return undefined;
+  if (history?.difference) await ifWritable(markDifference(context.repository, history.difference));
   const segments = await compactSegments(context, stored);
-  const merged = await mergeSegments(context, { ...stored, segments }, known);
-  const record: StreamRecord = {
-    account,
-    stream: name,
-    created: info.created,
-    serverVersion: session.api.serverVersion.text,
-    config: withoutAside(info.config),
-    state: withoutDeleted(info.state),
-    consumers: exactConsumers ?? consumers,
-    consumersAfter: sequenceOfConsumers(current, info),
-    cluster: info.cluster?.name,
-    takenAt,
-    serverTime: info.ts,
-    live,
-    through,
-    exactThrough,
-    marks,
-    segments: merged.segments,
-    pages: known?.pages,
-    before: withoutExpired(earlier, losses ?? [], expired),
-    keyLevel: keys.level,
-    lowered: continued && limitsLowered(continued, info.config, takenAt),
-    former: former.length > 0 ? former : undefined,
-    serverId: info.config.storage === "memory" ? session.api.connection.info?.server_id : undefined,
-  };
-  const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
-  const written = await storeRecord(context.run, record, addedBytes);
-  const compared =
-    !stored.isAllRead && checked && "compared" in checked ? checked.compared : comparedInFull(context.started);
-  const entry: StreamEntry = {
-    account,
-    stream: name,
-    takenAt,
-    vanishedAt: null,
-    record: written.record,
-    packs: written.packs,
-    beforeLosses: beforeLosses?.length ? beforeLosses : undefined,
-    messages: exactThrough !== undefined && overwritesMessages(info.config) ? info.state.messages : live.count,
-    lastSequence: through,
-    compared: merged.differs ? overdue(compared) : compared,
-    isSafety,
-  };
-  context.progress.finish(entry, unexpected.length > 0);
-  return { entry, how, unexpected, isHeld };
+  const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
+  return { stored, how, checked, exactConsumers, keys, history, merged };
 }
-
-/** A consumer that did not answer has an older state, and the sequences of a stream that was created again say nothing. */
-function sequenceOfConsumers(
-  { beforeConsumers, consumers, missing }: ComparedStream,
-  info: StreamInfo,
-): number | undefined {
-  const isKnown = consumers.length > 0 && missing.length === 0 && beforeConsumers.created === info.created;
-  return isKnown ? Math.min(beforeConsumers.state.last_seq, info.state.last_seq) : undefined;
-}
-
-/** The record's `live` field holds the same information more compactly. */
-const withoutDeleted = ({ deleted: _deleted, ...state }: StreamState): StreamState => state as StreamState;
 
 interface StoredChanges {
   readonly stored: StoredMessages;
@@ -221,8 +158,8 @@ async function storeChanges(
     const resumed = verdict.kind === "diverged" ? await resumeAnew(context, seen, last.record) : undefined;
     return { stored: resumed ?? (await storeAllMessages(context, seen, last.record)), how: "whole", checked: verdict };
   };
-  if (checked.kind !== "unread" && checked.kind !== "confirmed") return await storeAll(first, checked);
-  const base = checked.kind === "confirmed" ? checked.record : last.record;
+  const base = recordToContinue(last, checked);
+  if (!base) return await storeAll(first, checked);
   // A part still names the segments that the check has replaced.
   const resumed = base === last.record ? await resumeAfter(context, first, base) : undefined;
   const result = resumed ?? (await storeNewMessages(context, first, base));
