@@ -4,6 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { compareStates, type LaterState } from "./compare-states.ts";
+import type { HistoryTrace } from "./history-trace.ts";
 import type { LaterMessages } from "./lacks-messages.ts";
 
 const at = (hour: number): string => new Date(Date.UTC(2026, 0, 1, hour)).toISOString();
@@ -35,6 +36,8 @@ describe("the comparison of two states of a stream", () => {
   it("compares only what both states tell", () => {
     assert.equal(compareStates({ lastSeq: 100, trace }, {}), undefined);
     assert.equal(compareStates({}, { lastSeq: 0, trace }), undefined);
+    assert.equal(compareStates({ trace }, { lastSeq: 0 }), undefined);
+    assert.equal(lossOf(50, {}, {}, { messages: undefined }), undefined);
   });
 
   it("names the gravest loss", () => {
@@ -49,6 +52,19 @@ describe("the comparison of two states of a stream", () => {
       const later = { lastSeq: 100, trace: { ...trace, firstTime, lastTime: at(6) } };
       assert.equal(compareStates({ lastSeq: 100, trace }, later), "went-back");
     }
+  });
+
+  it("sees that a stream went back by one message, and that one began again within the earlier sequences", () => {
+    assert.equal(compareStates({ lastSeq: 100 }, { lastSeq: 100 }), undefined);
+    assert.equal(compareStates({ lastSeq: 100 }, { lastSeq: 99 }), "went-back");
+    assert.equal(compareStates({ lastSeq: 1 }, { lastSeq: 0 }), "went-back");
+    const beginningAt = (firstSeq: number, earlier: HistoryTrace = trace) => {
+      const later = { messages: 201 - firstSeq, firstSeq, lastSeq: 200, firstTime: at(5), lastTime: at(6) };
+      return compareStates({ lastSeq: 100, trace: earlier }, { lastSeq: 200, trace: later });
+    };
+    assert.equal(beginningAt(100), "went-back");
+    assert.equal(beginningAt(100, { ...trace, firstTime: null }), "went-back");
+    assert.equal(beginningAt(101), undefined);
   });
 
   it("counts a few deleted messages only on request, or where nobody may delete", () => {

@@ -11,6 +11,8 @@ describe("RP-85: a loss after a restore", () => {
     assert.equal(judgeLoss({ ...whole, isPart: true }), "compare");
     assert.equal(judgeLoss({ ...whole, isAfterChosenEnd: true }), "given-up");
     assert.equal(judgeLoss({ ...whole, isAfterChosenEnd: true, isPart: true }), "compare");
+    assert.equal(judgeLoss({ isRead: false, isAfterChosenEnd: true, isPart: false }), "given-up");
+    assert.equal(judgeLoss({ isRead: false, isAfterChosenEnd: true, isPart: true }), "compare");
   });
 
   const losses = ["30", "20", "10"].map((backup) => ({ backup, isRead: false }));
@@ -19,6 +21,11 @@ describe("RP-85: a loss after a restore", () => {
     assert.deepEqual(givenUpByTime({ losses, chosenAt: "15", goesBack: true }), ["20", "30"]);
     assert.deepEqual(givenUpByTime({ losses, chosenAt: "30", goesBack: true }), []);
     assert.deepEqual(givenUpByTime({ losses, chosenAt: undefined, goesBack: true }), []);
+  });
+
+  it("is not given up if the restore has read its backup", () => {
+    const oneRead = losses.map((one) => ({ ...one, isRead: one.backup === "20" }));
+    assert.deepEqual(givenUpByTime({ losses: oneRead, chosenAt: "15", goesBack: true }), ["30"]);
   });
 
   it("is given up by a merge only if that merge is about this loss", () => {
