@@ -54,8 +54,9 @@ function decides(cases: readonly (readonly [name: string, Case, Outcome])[]): vo
     it(name, () => {
       const { notes, pinned, beforeLosses } = historyOf(given);
       const kind = pinned?.isContinued ? "continued" : pinned?.isRestart ? "restart" : "branch";
-      const found = [notes.map(({ code }) => code).join(" "), pinned ? kind : "no", beforeLosses];
-      assert.deepEqual(found, [codes, how, open.map(hour)]);
+      const found = [notes.map(({ code }) => code), pinned ? kind : "no", beforeLosses];
+      assert.deepEqual(found, [codes.split(" ").filter(Boolean), how, open.map(hour)]);
+      assert.ok(!pinned || pinned.reason, "a pinned backup has a reason");
     });
   }
 }
