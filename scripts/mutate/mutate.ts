@@ -2,19 +2,17 @@
 // without a server notice. It prints the bugs that survive, and fails if a file has less than 90 % killed.
 //   words         only the listed files with one of them in their path, or the path of any other source file
 //   --at-once 1   so many processes
-import { existsSync, globSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import type { MutantResult, StrykerOptions } from "@stryker-mutator/api/core";
 import { Stryker } from "@stryker-mutator/core";
 import { root } from "../project-root.ts";
-import { importsWithin, needsOf } from "../test/test-needs.ts";
 import { decidingFiles } from "./deciding-files.ts";
+import { nearbyTests } from "./nearby-tests.ts";
 
 const leastPercent = 90;
-/** A test counts for a file that it imports through up to so many steps. The others would add minutes, and few kills. */
-const nearby = 3;
 
 const { values: flags, positionals: words } = parseArgs({
   allowPositionals: true,
@@ -33,20 +31,14 @@ if (unknown) {
   process.exit(2);
 }
 const files = words.length > 0 ? [...new Set(words.flatMap(filesOf))] : listed;
-const testFiles = globSync("{src,test}/**/*.test.ts").filter(
-  (test) =>
-    !test.endsWith(".full.test.ts") &&
-    !needsOf(test).servers &&
-    files.some((file) => importsWithin(test, file, nearby)),
-);
-if (testFiles.length === 0) {
-  console.error(`no test without a server imports ${files.join(" or ")}`);
+const untested = files.filter((file) => nearbyTests(file).length === 0);
+if (untested.length > 0) {
+  console.error(`no test without a server imports ${untested.join(" or ")}`);
   process.exit(1);
 }
 
 const results = await new Stryker({
   mutate: files,
-  testFiles,
   plugins: [join(root, "scripts", "mutate", "stryker-plugins.ts")],
   testRunner: "relight",
   ignorers: ["wording"],

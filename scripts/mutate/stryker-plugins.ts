@@ -18,6 +18,7 @@ import {
 } from "@stryker-mutator/api/test-runner";
 import fc from "fast-check";
 import { runTests, type TestChoice } from "./collected-tests.ts";
+import { nearbyTests } from "./nearby-tests.ts";
 
 /** The instrumented code reads the active mutant here, and counts which test reaches which mutant. */
 const shared: InstrumenterContext = Reflect.get(globalThis, "__stryker__") ?? {};
@@ -47,12 +48,12 @@ class ProjectRunner implements TestRunner {
       process.removeAllListeners(kind).on(kind, (error) => this.#stray?.reject(error));
   }
 
-  async dryRun({ files = [], testFiles = [] }: DryRunOptions): Promise<DryRunResult> {
+  async dryRun({ files = [] }: DryRunOptions): Promise<DryRunResult> {
     // What a module does as it loads belongs to no test. Stryker starts a new process for each mutant there.
     for (const file of files) await import(pathToFileURL(file).href);
     const tests: TestResult[] = [];
     const times: Record<string, number> = {};
-    for (const file of testFiles.map((one) => relative(".", one))) {
+    for (const file of new Set(files.flatMap((one) => nearbyTests(relative(".", one))))) {
       const timed = async (id: string, run: () => Promise<void>): Promise<number> => {
         const began = performance.now();
         shared.currentTestId = id;
@@ -86,7 +87,9 @@ class ProjectRunner implements TestRunner {
     // The tests beside a file are the likeliest to fail.
     const cost = (file: string): number =>
       (times[file] ?? 0) / (dirname(file) === dirname(relative(".", sandboxFileName)) ? 100 : 1);
-    const files = Object.keys(times).filter((file) => testFilter?.some((id) => id.startsWith(file)) ?? true);
+    const files = nearbyTests(relative(".", sandboxFileName)).filter(
+      (file) => testFilter?.some((id) => id.startsWith(file)) ?? true,
+    );
     let running = "";
     try {
       if (mutantActivation === "runtime") await import(pathToFileURL(sandboxFileName).href);

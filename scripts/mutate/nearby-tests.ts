@@ -1,0 +1,18 @@
+import { globSync } from "node:fs";
+import { importsWithin, needsOf } from "../test/test-needs.ts";
+
+/** Tests that are further away would add minutes, and few kills. */
+const mostSteps = 3;
+
+const known = new Map<string, readonly string[]>();
+
+/** The tests without a server that count for a source file. Paths are relative to the project, which is the current directory. */
+export function nearbyTests(file: string): readonly string[] {
+  const tests =
+    known.get(file) ??
+    globSync("{src,test}/**/*.test.ts").filter(
+      (test) => !test.endsWith(".full.test.ts") && importsWithin(test, file, mostSteps) && !needsOf(test).servers,
+    );
+  known.set(file, tests);
+  return tests;
+}
