@@ -144,7 +144,7 @@ function hasToPutBack(facts: readonly SwapFact[], live: LiveStream | undefined):
 
 function isEndless(facts: readonly SwapFact[], step: SwapStep): boolean {
   const recent = since(facts, "gave-up");
-  const saves = allOf(since(recent, "planned", "blocked"), "saved");
+  const saves = allOf(since(recent, "blocked"), "saved");
   return (
     (step === "save" && saves.length >= mostSaves) ||
     allOf(recent, "blocked").length + allOf(recent, "planned").length > 2 * mostAttempts

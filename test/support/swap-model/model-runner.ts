@@ -14,6 +14,8 @@ export interface RunnerSetting {
   readonly creates?: boolean;
   /** The plan of a merge has room for no further message. */
   readonly isTight?: boolean;
+  /** The server refuses to block the stream. Only a replacement goes on then. */
+  readonly mayNotBlock?: boolean;
   /** A single server keeps the creation time of a restored stream, and a cluster does not. */
   readonly keepsCreated: boolean;
   /** The journal on a host gets its first note only when a stream is saved. */
@@ -84,8 +86,13 @@ export class ModelRunner implements SwapSteps {
   }
 
   async block(): Promise<void> {
-    const stream = await this.#request("block", () => markOfModel(Object.assign(this.#stream(), { stage: "blocked" })));
-    this.facts.push({ kind: "blocked", stream, isTight: true });
+    const isTight = this.#setting.keeps || !this.#setting.mayNotBlock;
+    const stream = await this.#request("block", () => {
+      const found = this.#stream();
+      if (isTight) Object.assign(found, { stage: "blocked", wasOpen: found.wasOpen || found.stage === "open" });
+      return markOfModel(found);
+    });
+    this.facts.push({ kind: "blocked", stream, isTight });
   }
 
   async save(): Promise<void> {

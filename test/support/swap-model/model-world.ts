@@ -10,6 +10,8 @@ export interface ModelMessage {
 export interface ModelStream {
   readonly created: number;
   stage: LiveStream["stage"];
+  /** Publishers could reach it until it was blocked. */
+  wasOpen?: boolean;
   messages: readonly ModelMessage[];
   last: number;
 }
@@ -34,14 +36,19 @@ export class ModelWorld {
   readonly acknowledged = new Set<number>();
   /** The times of the messages in safety backups. */
   readonly everSaved = new Set<number>();
+  /** The times of the messages that have made room for newer ones. */
+  readonly dropped = new Set<number>();
   readonly trace: string[] = [];
+  #limit = Number.POSITIVE_INFINITY;
   #time = 0;
 
-  constructor(accident: ModelAccident, newer: number) {
+  /** `limit`: from the accident on, a stream with so many messages drops its oldest for each new one. */
+  constructor(accident: ModelAccident, newer: number, limit = Number.POSITIVE_INFINITY) {
     this.create();
     for (let count = 0; count < 4; count++) this.publish();
     const stream = this.stream as ModelStream;
     this.backup = stream.messages;
+    this.#limit = limit;
     if (accident === "purged") stream.messages = [];
     else this.stream = undefined;
     if (accident === "created-anew") this.create();
@@ -59,10 +66,19 @@ export class ModelWorld {
   }
 
   publish(): void {
-    const { stream } = this;
-    if (stream?.stage !== "open") return;
+    if (this.stream?.stage === "open") this.#store(this.stream);
+  }
+
+  /** A message was on its way when the stream was blocked, and is stored only now. */
+  publishLate(): void {
+    if (this.stream?.stage === "blocked" && this.stream.wasOpen) this.#store(this.stream);
+  }
+
+  #store(stream: ModelStream): void {
     const time = this.now();
-    stream.messages = [...stream.messages, { seq: ++stream.last, time }];
+    const dropped = stream.messages.slice(0, stream.messages.length >= this.#limit ? 1 : 0);
+    for (const one of dropped) this.dropped.add(one.time);
+    stream.messages = [...stream.messages.slice(dropped.length), { seq: ++stream.last, time }];
     this.acknowledged.add(time);
   }
 
