@@ -2,14 +2,13 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { type Patience, until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { isOwnStream, needsCleanUp } from "./decide-clean-up.ts";
 
 /** If the server has refused the restore, any leftover exists at once. */
 const afterRefusal: Patience = { withinMs: 1_500, everyMs: 500 };
@@ -26,11 +25,7 @@ export async function removeHalfMade(
   startedMs: number,
 ): Promise<string | undefined> {
   const { plan } = prepared;
-  // A merge tells its own stream from others by the subjects, and removes it itself.
-  if (plan.action === "merge" || isRelightError(error, "STREAM_EXISTS")) return undefined;
-  // The end of an unverified backup was held back. So a stream is somebody else's, and only a cluster has a leftover.
-  const isHeldBack = prepared.content.basis !== "verified";
-  if (isHeldBack && !session.api.connection.info?.cluster) return undefined;
+  if (!needsCleanUp(prepared, error, Boolean(session.api.connection.info?.cluster))) return undefined;
   const isUnknown = isRelightError(error, "CONNECTION_LOST", "TIMEOUT", "CANCELLED");
   let looked = false;
   let failure = "";
@@ -38,7 +33,7 @@ export async function removeHalfMade(
     try {
       const found = await session.api.findStream(plan.stream);
       looked = true;
-      if (found && !isOurs(found, prepared, startedMs, clockOf(context).now())) return "other";
+      if (found && !isOwnStream(found, prepared, { startedMs, nowMs: clockOf(context).now() })) return "other";
       if (found || (await isStub(session, plan.stream))) await session.api.deleteStream(plan.stream);
       else if (!isUnknown) return "none";
     } catch (cleanUpError) {
@@ -71,27 +66,6 @@ export async function removeHalfMade(
 export async function isStub({ api }: Session, stream: string): Promise<boolean> {
   if (!api.connection.info?.cluster) return false;
   return (await api.streamNames()).includes(stream) && (await isUnusedName(api, stream));
-}
-
-/**
- * True for the stream that this run created: it has the creation time from the archive (v1 on a standalone server), or
- * it was created after this run started and has nothing that is not in the archive.
- */
-function isOurs(
-  found: StreamInfo,
-  { plan, facts, backup, content }: PreparedRestore,
-  startedMs: number,
-  nowMs: number,
-): boolean {
-  const [sent, holder] = [holderOf(plan), holderOf(found)];
-  if (sent.stage) return holder.stage === "restored" && holder.mark === sent.mark;
-  if (content.basis !== "verified") return false;
-  if (Date.parse(found.created) === Date.parse(backup.created ?? "")) return true;
-  const skewMs = found.ts ? Date.parse(found.ts) - nowMs : 0;
-  const since = Date.parse(found.created) >= startedMs + skewMs - 2_000;
-  // With this route, gaps are temporarily filled with messages.
-  const most = plan.route === "by-message" ? facts.streamLastSequence : facts.messages;
-  return since && found.state.messages <= most && found.state.last_seq <= facts.streamLastSequence;
 }
 
 /**
