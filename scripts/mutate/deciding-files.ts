@@ -14,6 +14,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
 
   "deleting or cutting a stream": [
     "src/restore/swap/next-step.ts",
+    "src/restore/send/decide-clean-up.ts",
     "src/restore/send/remove-half-made.ts",
     "src/restore/create/decide-stream.ts",
     "src/restore/merge/decide-merge.ts",
@@ -23,7 +24,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/restore/send/compare/compare-stream.ts",
     "src/restore/send/compare/compare-consumers.ts",
     "src/source/judge-stream.ts",
-    "src/drill/restore/compare-restored.ts",
+    "src/drill/restore/judge-restored.ts",
   ],
 
   "giving up a replica": [
