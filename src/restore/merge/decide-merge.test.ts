@@ -4,7 +4,101 @@ import fc from "fast-check";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { setAside } from "../../jetstream/aside.ts";
 import { holderOf } from "../../jetstream/holder.ts";
-import { decideMerge, type MergeDecision, type MergeSituation } from "./decide-merge.ts";
+import { decideMerge, type MergeDecision, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
+
+const heldAs = (stage?: "blocked" | "restored"): MergeSituation["holder"] => {
+  const config = { name: "S", subjects: ["s"] };
+  return holderOf({ config: stage ? setAside(config, stage) : config });
+};
+const purged: MergeSituation = {
+  holder: heldAs(),
+  isLive: true,
+  note: undefined,
+  isRestored: false,
+  backupsShowLoss: false,
+  isLossTold: false,
+  lacking: { messages: 3, consumers: 0 },
+  reachesBackups: true,
+  seemsConsumed: false,
+  followsOrigin: false,
+  isDeaf: false,
+  isBucket: false,
+};
+const begun = { hasSaved: false, hasProven: false };
+const lacksNothing = { lacking: { messages: 0, consumers: 0 } };
+
+function assertDecisions(
+  common: Partial<MergeSituation>,
+  cases: Record<string, readonly [Partial<MergeSituation>, `${MergeDecision["outcome"]}, ${MergeDecision["work"]}`]>,
+): void {
+  for (const [name, [changes, decision]] of Object.entries(cases)) {
+    const { outcome, work } = decideMerge({ ...purged, ...common, ...changes });
+    assert.equal(`${outcome}, ${work}`, decision, name);
+  }
+}
+
+it("a stream is swapped only if something comes back or has to move", () => {
+  assertDecisions(lacksNothing, {
+    nothing: [{}, "lost, none"],
+    "a message": [{ lacking: { messages: 1, consumers: 0 } }, "lost, swap"],
+    "a consumer": [{ lacking: { messages: 0, consumers: 1 } }, "lost, swap"],
+    "one of each": [{ lacking: { messages: 1, consumers: 1 } }, "lost, swap"],
+    "the position of a consumer": [{ movesConsumers: true }, "lost, swap"],
+    "the sequences of an origin": [{ followsOrigin: true }, "lost, swap"],
+    "blocked by a killed run": [{ holder: heldAs("blocked") }, "lost, open"],
+    "blocked, and deaf": [{ holder: heldAs("blocked"), isDeaf: true }, "lost, swap"],
+    "an empty stream is gone": [{ isLive: false }, "lost, swap"],
+  });
+});
+
+it("only a bucket that is gone unsaved gets a gap", () => {
+  assertDecisions(
+    { isBucket: true, isLive: false },
+    {
+      gone: [{}, "lost-with-gap, swap"],
+      "gone, after a merge has begun": [{ note: begun }, "lost-with-gap, swap"],
+      "saved and deleted by a merge": [{ note: { ...begun, hasSaved: true } }, "lost, swap"],
+      purged: [{ isLive: true }, "lost, swap"],
+    },
+  );
+});
+
+it("deliveries explain nothing once a loss is known", () => {
+  const lacksConsumer = { messages: 3, consumers: 1 };
+  assertDecisions(
+    { seemsConsumed: true },
+    {
+      "no sign of a loss": [{}, "consumed, none"],
+      "a consumer was deleted too": [{ lacking: lacksConsumer }, "consumed, none"],
+      "a consumer has to move": [{ movesConsumers: true }, "consumed, swap"],
+      "a person has told it": [{ isLossTold: true }, "lost, swap"],
+      "the backups show it": [{ backupsShowLoss: true }, "lost, swap"],
+      "the backups show one that was restored": [{ backupsShowLoss: true, isRestored: true }, "consumed, none"],
+      "a merge has only begun": [{ note: begun, backupsShowLoss: true }, "consumed, none"],
+      "a merge has blocked it": [{ note: begun, holder: heldAs("blocked") }, "lost, swap"],
+      "a merge has saved it": [{ note: { ...begun, hasSaved: true } }, "lost, swap"],
+      "restored with its consumers": [{ holder: heldAs("restored") }, "consumed, open"],
+      "restored without them": [{ holder: heldAs("restored"), lacking: lacksConsumer }, "lost, swap"],
+    },
+  );
+  assert.equal(mayBeConsumed({ ...purged, isLive: false }), false);
+});
+
+it("a killed merge has completed a stream that it has proven or restored whole, if that reaches the backups", () => {
+  const proven = { hasSaved: true, hasProven: true };
+  assertDecisions(
+    { holder: heldAs("restored"), note: { ...begun, hasSaved: true } },
+    {
+      restored: [{}, "complete, open"],
+      "its consumers have moved already": [{ movesConsumers: true }, "complete, open"],
+      "without a consumer": [{ lacking: { messages: 0, consumers: 1 } }, "lost, swap"],
+      "cut off": [{ reachesBackups: false }, "lost, swap"],
+      "only blocked": [{ holder: heldAs("blocked") }, "lost, swap"],
+      "proven and opened": [{ holder: heldAs(), note: proven }, "complete, none"],
+      "proven, but shorter now": [{ holder: heldAs(), note: proven, reachesBackups: false }, "lost, swap"],
+    },
+  );
+});
 
 /**
  * A model of one stream with one consumer, its backup and the journal. A merge does what `decide` says, step by step,
@@ -156,17 +250,4 @@ it("the model finds a plan that overlooks a proof, a deletion's consumer or a wo
       String(blind),
     );
   }
-});
-
-it("deliveries explain nothing once a loss is known, and only a bucket that is gone gets a gap", () => {
-  const { situation } = Object.assign(new World(true), { stream: { messages: [], hasConsumer: true }, deliveries: 3 });
-  const outcomeWith = (facts: Partial<MergeSituation>): string => decideMerge({ ...situation, ...facts }).outcome;
-  const blocked = {
-    holder: { ...situation.holder, stage: "blocked" },
-    note: { hasSaved: false, hasProven: false },
-  } as const;
-  assert.deepEqual(
-    [{}, { isLossTold: true }, { backupsShowLoss: true }, blocked, { isLive: false, isBucket: true }].map(outcomeWith),
-    ["consumed", "lost", "lost", "lost", "lost-with-gap"],
-  );
 });

@@ -51,6 +51,9 @@ describe("TL-2: the streams that are restored whole", () => {
     }
     const origin = wholeStart(role({}, { copy: "COPY" }), { tail: true });
     assert.deepEqual(origin, { firstSequence: 0, reason: "origin", name: "COPY" });
+    assert.equal(wholeStart(role({ sealed: true }, { copy: "COPY" }), { tail: true })?.name, undefined);
+    assert.equal(wholeStart(role({ retention: "workqueue" }), { tail: true })?.reason, "queue");
+    assert.equal(wholeStart(role({ sources: [] }), { tail: true }), undefined);
     assert.equal(wholeStart(role({ max_age: 5, max_bytes: 5 }), { tail: true }), undefined);
   });
 
@@ -65,6 +68,12 @@ describe("TL-2: the streams that are restored whole", () => {
   it("include one without a durable consumer, unless a start is given", () => {
     const consumers = [consumer("reader", [5, 5], { config: { ack_policy: "explicit" } })];
     assert.equal(wholeStart(role({}, { consumers }), { tail: true })?.reason, "no-consumer");
+    assert.deepEqual(wholeStart(role({}, { consumers: [] }), { tail: true }), {
+      firstSequence: 0,
+      reason: "no-consumer",
+    });
+    const mixed = [...consumers, consumer("worker", [5, 5])];
+    assert.equal(wholeStart(role({}, { consumers: mixed }), { tail: true }), undefined);
     for (const start of [{ sequence: 1 }, { time: 0n }])
       assert.equal(wholeStart(role({}, { consumers }), { tail: true, ...start }), undefined);
   });
@@ -87,6 +96,9 @@ describe("TL-1: the start of a tail", () => {
   it("waits for the last message of each subject, and for workers that are not durable, but not for a watcher", () => {
     const config = { durable_name: "a", deliver_policy: "last_per_subject" };
     assert.equal(needOf(consumer("a", [0, 0], { config, delivered: { stream_seq: 70, consumer_seq: 0 } })), 1);
+    assert.equal(needOf(consumer("a", [7, 7], { config })), 8);
+    assert.equal(needOf(consumer("a", [0, 0], { delivered: { stream_seq: 70, consumer_seq: 0 } })), 71);
+    assert.equal(needOf(consumer("a", [7, 7], { config: {} })), undefined);
     assert.equal(needOf(consumer("a", [7, 7], { config: { ack_policy: "all" } })), 8);
     assert.equal(needOf(consumer("a", [7, 7], { config: { ack_policy: "none" } })), undefined);
     assert.equal(needOf(consumer("a", [7, 7], { config: { durable_name: "a", ack_policy: "none" } })), 8);
@@ -100,6 +112,8 @@ describe("TL-1: the start of a tail", () => {
     assert.deepEqual(startOf(90, 70), { firstSequence: 50, reason: "consumer", name: "slow" });
     assert.deepEqual(startOf(40), { firstSequence: 40, reason: "duplicate-window" });
     assert.deepEqual(startOf(40, 30), { firstSequence: 30, reason: "chosen" });
+    assert.deepEqual(startOf(50, 50), { firstSequence: 50, reason: "consumer", name: "slow" });
+    assert.deepEqual(startOf(90, undefined, []), { firstSequence: 90, reason: "duplicate-window" });
   });
 
   it("keeps the last message, and is no cut at the first one", () => {
@@ -111,6 +125,8 @@ describe("TL-1: the start of a tail", () => {
   it("names the consumers that a chosen start passes", () => {
     assert.deepEqual(startOf(undefined, 50), { firstSequence: 50, reason: "chosen" });
     assert.deepEqual(startOf(undefined, 51).skipping, ["slow"]);
+    assert.deepEqual(startOf(undefined, 82).skipping, ["slow", "quick"]);
+    assert.deepEqual(startOf(undefined, 500, [{ name: "busy", sequence: 100 }]).skipping, ["busy"]);
     assert.deepEqual(startOf(undefined, 500, [{ name: "done", sequence: 101 }]).skipping, undefined);
   });
 

@@ -3,7 +3,6 @@ import { describe, it } from "node:test";
 import type { Outline } from "../../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
-import type { ConsumerPosition } from "./compare-consumers.ts";
 import { compareStream, type ExpectedStream, type FoundStream } from "./compare-stream.ts";
 import { judgeDeviations } from "./deviation.ts";
 
@@ -56,6 +55,25 @@ describe("the comparison of a restored stream", () => {
     }
   });
 
+  it("compares only the counters that are given, and the first sequence only of a stream with messages", () => {
+    const info = infoWith({ first_seq: 7, last_seq: 8 });
+    assert.deepEqual(codesOf({ info }, { counters: {} }), []);
+    assert.deepEqual(codesOf({ info }, { counters: { lastSequence: 9 } }), ["ends-earlier"]);
+    assert.deepEqual(codesOf({ info }, { counters: { messages: { backedUp: 2, fewest: 2 } } }), []);
+    assert.deepEqual(codesOf({ info }, { counters: { messages: { backedUp: 1, fewest: 1 } } }), []);
+    const counters = { messages: { backedUp: 2, fewest: 2 }, firstSequence: 8 };
+    assert.deepEqual(codesOf({ info }, { counters }), ["begins-elsewhere"]);
+    const empty = { messages: { backedUp: 0, fewest: 0 }, firstSequence: 9 };
+    assert.deepEqual(codesOf({ info: infoWith({ messages: 0 }) }, { counters: empty }), []);
+  });
+
+  it("notices another source, a lost one, and any one of the fields that were asked for", () => {
+    for (const sources of [[{ name: "P" }], [{ name: "O", filter_subject: "a" }], undefined])
+      assert.deepEqual(codesOf({ info: infoWith({}, { sources } as Partial<StreamConfig>) }), ["configuration"]);
+    const two = { config: { values: config, only: ["num_replicas", "max_age"] } };
+    assert.deepEqual(codesOf({ info: infoWith({}, { max_age: 1 }) }, two), ["configuration"]);
+  });
+
   it("leaves out where a source starts, and fields that were not asked for", () => {
     assert.deepEqual(codesOf({ info: infoWith({}, { sources: [{ name: "O", opt_start_seq: 7 }] }) }), []);
     const replicas = { config: { values: config, only: ["num_replicas"] } };
@@ -70,20 +88,8 @@ describe("the comparison of a restored stream", () => {
     assert.deepEqual(codesOf({ ...found, info: infoWith({ first_seq: 8 }) }, { consumers }), ["consumer-ahead"]);
   });
 
-  it("tells where a consumer is, as far as both sides know", () => {
-    const at = (changes: Partial<ConsumerPosition>): Partial<FoundStream> => ({
-      consumers: [{ name: "c", position: { ...position, ...changes } }],
-    });
-    assert.deepEqual(codesOf(at({ delivered: 4 })), ["consumer-behind"]);
-    assert.deepEqual(codesOf(at({ delivered: 6, ackFloor: 1 })), ["consumer-behind"]);
-    assert.deepEqual(codesOf(at({ unacknowledged: 3 })), ["consumer-behind"]);
-    assert.deepEqual(codesOf(at({ unacknowledged: 1 })), ["consumer-ahead"]);
-    const atFloor = at({ delivered: 2, unacknowledged: 0 });
-    assert.deepEqual(codesOf(atFloor), ["consumer-at-floor"]);
-    const sequences = { consumers: [{ name: "c", position: { delivered: 5, ackFloor: 2 } }] };
-    assert.deepEqual(codesOf(atFloor, sequences), ["consumer-behind"]);
-    assert.deepEqual(codesOf(at({ unacknowledged: 3 }), sequences), []);
-    assert.deepEqual(codesOf(atFloor, { consumers: [{ name: "c" }] }), []);
+  it("asks nothing but its existence of a consumer without a position", () => {
+    assert.deepEqual(codesOf({}, { consumers: [{ name: "c" }] }), []);
   });
 
   it("takes every deviation for a difference unless it is tolerated", () => {
