@@ -21,6 +21,7 @@ const used = (changes: Partial<StreamConfig> = {}): StreamInfo =>
   sketchStream({ messages: 3, last_ts: at(lastTimeMs + 1) }, { ...config, ...changes });
 
 interface Scene extends Partial<RunState>, Partial<Pick<BackedUpStream, "backup" | "isMerging">> {
+  readonly name?: string;
   readonly stream?: StreamInfo;
   readonly others?: readonly StreamInfo[];
   /** The account lists the name among those that do not answer. */
@@ -30,11 +31,20 @@ interface Scene extends Partial<RunState>, Partial<Pick<BackedUpStream, "backup"
 }
 
 function decide(scene: Scene): Promise<Decision> {
-  const { stream, others = [], listedOn, verdict, ifExists = "fail", isContinued = false, ...given } = scene;
+  const {
+    name = "S",
+    stream,
+    others = [],
+    listedOn,
+    verdict,
+    ifExists = "fail",
+    isContinued = false,
+    ...given
+  } = scene;
   const streams = stream ? [...others, stream] : others;
   const target = { streams, missing: listedOn ? ["S"] : ["OTHER"] } as unknown as RestoreTarget;
   const judge = async (): Promise<Verdict> => verdict ?? assert.fail("the backup was read");
-  const wanted = { stream: "S", backup: { config, lastTime: at(lastTimeMs) }, isMerging: false, judge, ...given };
+  const wanted = { stream: name, backup: { config, lastTime: at(lastTimeMs) }, isMerging: false, judge, ...given };
   const { session } = listedOn ?? new SketchServer({ stream, isClustered: true });
   return decideStream(session, target, wanted, { ifExists, isContinued });
 }
@@ -116,6 +126,17 @@ describe("a stream of a run without a journal", () => {
       complete: [{ stream: used(halfMade), verdict: "back" }, "finish"],
       "complete and unused": [{ stream: unused(halfMade), verdict: "back" }, "finish"],
     });
+  });
+
+  it("says how to remove a half-made stream that it refuses", async () => {
+    const { refusal } = await decide({ stream: used(halfMade), verdict: "partial" });
+    assert.match(refusal?.text ?? "", /half-made.*nats stream rm S /);
+  });
+
+  it("replaces a temporary stream that has its name", async () => {
+    const name = interimNames.origin("T", id);
+    const stream = used({ name, subjects: [interimNames.originSubject(id)] });
+    await assertDecisions({ temporary: [{ name, stream }, `delete ${name}, create`] });
   });
 
   it("deletes no stream that is open, blocked or closed by a swap", async () => {

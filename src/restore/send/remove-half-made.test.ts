@@ -159,7 +159,7 @@ describe("the clean-up after a failed restore", () => {
     server.onRequest = () => {
       if (server.deletions > 0) server.stream = other;
     };
-    assert.ok((await cleanUp(server)).left);
+    assert.doesNotMatch((await cleanUp(server)).left ?? "half-made", /half-made/);
     assert.deepEqual([server.stream, server.deletions], [other, 1]);
   });
 
@@ -176,6 +176,15 @@ describe("the clean-up after a failed restore", () => {
       (await cleanUp(new SketchServer({ isClustered, onRequest: refusing("find") }))).left ?? "";
     assert.match(await leftOn(false), /\(refused\).*relight stream info S$/);
     assert.match(await leftOn(true), /\(refused\).*relight stream info S\../);
+  });
+
+  it("does not fail if the connection is closed, and so knows nothing of its server", async () => {
+    const { session } = new SketchServer({ onRequest: refusing("find") });
+    Object.assign(session.api.connection, { info: undefined });
+    const error = failed("CONNECTION_LOST");
+    assert.ok(await removeHalfMade({ clock: new SleeplessClock() }, session, restore(), error, startedMs));
+    assert.equal(await isStub(session, "S"), false);
+    assert.equal(withMixedVersionsHint(error, restore(), session), error);
   });
 
   it("does not call the stream gone if the last look fails", async () => {
