@@ -31,7 +31,7 @@ export function isOwnStream(found: StreamInfo, prepared: PreparedRestore, times:
   const wasSentClosed = sent.stage !== undefined;
   if (wasSentClosed) return holder.stage === "restored" && holder.mark === sent.mark;
   if (wasHeldBack(prepared)) return false;
-  // A standalone server keeps that of a v1 archive.
+  // A standalone server keeps the creation time of a v1 archive.
   const hasBackupsCreationTime = Date.parse(found.created) === Date.parse(prepared.backup.created ?? "");
   return hasBackupsCreationTime || (wasCreatedDuringRun(found, times) && fitsInBackup(found, prepared));
 }
