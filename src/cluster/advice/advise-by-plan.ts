@@ -29,7 +29,8 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
   const cause = causeOf(view, gone, missing) ?? asked.steps[0]?.why ?? asked.summary;
   const ofGone = view.streams.filter(({ dead }) => dead.some((name) => gone.includes(name))).map(({ key }) => key);
   return {
-    cause: readableTimes(cause),
+    // The reason of a step for a person may be whole sentences, but a cause has no full stop.
+    cause: readableTimes(cause).replace(/\.$/, ""),
     servers: gone,
     streams: [...new Set([...missing.map(({ key }) => key), ...ofGone, ...ofSteps])],
     losses: [...removalLossTexts(view, gone), ...shortfallTexts(view, plan.steps, accept)],

@@ -146,6 +146,12 @@ describe("the next step", () => {
     assert.equal(otherCommand(advice), "relight cluster apply --accept APP/OLD --yes");
   });
 
+  it("has a cause without a full stop if a server has to be added", () => {
+    const short = replicated("ORDERS", ["+n1", "+n2"], "n1", { wanted: 3 });
+    const { cause } = adviceFor({ servers: ["n1", "n2"], streams: [short] });
+    assert.match(cause, /one more server.*[^.]$/);
+  });
+
   it("is to wait for a removed server that 2.15 keeps out", () => {
     const sketched = sketchRequest({ servers: ["n1", "n2"] }).clusterState.later.meta;
     const advice = adviceFor({
