@@ -19,6 +19,7 @@ import {
   type LedgerHistory,
   type LedgerServer,
   type LedgerStream,
+  type PendingRestore,
   type StreamLoss,
   streamKey,
   withLoss,
@@ -106,96 +107,180 @@ interface History {
   readonly isRemade: boolean;
 }
 
-/** Whether what the stream has now may become its baseline. */
-function continuesBaseline(known: LedgerStream | undefined, seen: ObservedStream, history: History): boolean {
-  if (known === undefined || history.isRemade) return true;
-  if (history.loss || isUnchecked(known, seen)) return false;
-  return compareStates(asState(known.counters), asState(knownOr(seen.state, null))) === undefined;
-}
+/** The ledger's entry of a stream; undefined: the stream is new to the ledger. */
+type Entry = LedgerStream | undefined;
 
-function mergeStream(
-  before: LedgerStream | undefined,
-  seen: ObservedStream,
-  probe: Probe,
-  history: History,
-): LedgerStream {
+function mergeStream(before: Entry, seen: ObservedStream, probe: Probe, history: History): LedgerStream {
   const at = probe.takenAt;
-  const times = creationTimes(seen);
-  // If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one.
-  const isBack = before?.created == null || (times.length > 0 && isSameStream(before, seen));
-  const known = before?.goneOnRequestAt != null && !isBack ? undefined : before;
-  const config = isKnown(seen.config) ? seen.config : undefined;
-  const leader = knownOr(seen.leader, null);
-  const state = knownOr(seen.state, null);
-  const created = knownOr(seen.created, null);
-  const unbroken = known === undefined || isSameStream(known, seen);
-  const other = !unbroken && created !== null ? created : null;
-  const same = known?.created != null && created !== null && unbroken;
-  // Changes of a stream that Relight has deleted or is restoring are expected.
-  const settling = known?.deletedAt != null || known?.restoringAt != null;
-  const anew =
-    other !== null && !settling && leader !== null && state !== null && state.lastSeq > 0
-      ? { created: other, createdToo: times, counters: furtherOf(known?.anew, times, state), countersAt: at }
-      : (known?.anew ?? null);
-  // What an unfinished restore has left may be deleted again, so the restore stays pending.
-  const isBackAgain =
-    known?.owed != null && known.restoringAt === null && leader !== null && isRestored(known.owed, seen);
-  const pending = isBackAgain ? null : (known?.owed ?? null);
-  const lacking = known?.owedConsumers?.filter(
-    ({ name }) => !knownOr(seen.consumers, []).some((one) => one.name === name),
-  );
+  const known = isNameReused(before, seen) ? undefined : before;
+  const owed = pendingRestore(known, seen);
   // The stream that took the place of a lost one never sets the baseline.
-  const grew = state !== null && unbroken && pending === null && continuesBaseline(known, seen, history);
-  const positions = known === undefined || (grew && wasRestored(known, seen)) ? [] : known.consumers;
-  const peers = knownOr(seen.peers, []);
-  const servers = peers.length > 0 ? peers.map(({ name, peer }) => name ?? peer) : leader === null ? [] : [leader];
-  // A stream that no server reports may be on a server that answers but has forgotten it.
-  const unheld =
-    !isKnown(seen.leader) &&
-    isKnown(seen.replicas) &&
-    seen.replicas.length === 0 &&
-    probe.servers.some(({ name, answers }) => knownOr(answers, false) && known?.servers.includes(name));
-  const leaderless = (isKnown(seen.leader) && leader === null && servers.length > 0) || unheld;
-  const behind = leader !== null && peers.some(isBehind);
-  const moving = seen.desired !== null || (config !== undefined && peers.length > config.replicas);
-  const since = (trouble: boolean, before: string | null | undefined): string | null =>
-    trouble ? (before ?? at) : null;
+  const baseline = owed === null && continuesBaseline(known, seen, history) ? knownOr(seen.state, null) : null;
   return {
     account: seen.account,
     name: seen.name,
-    created: unbroken ? (created ?? known?.created ?? null) : known.created,
-    createdToo: unbroken ? [...new Set([...(known ? knownTimes(known) : []), ...times])] : (known.createdToo ?? []),
-    raftGroup: knownOr(seen.raftGroup, null) ?? known?.raftGroup ?? null,
-    replicas: config?.replicas ?? known?.replicas ?? null,
-    storage: config?.storage ?? known?.storage ?? null,
-    servers: leader !== null && servers.length > 0 ? servers : (known?.servers ?? servers),
-    origins: config ? localOrigins(config) : (known?.origins ?? []),
-    counters: grew ? state : (known?.counters ?? null),
-    countersAt: grew ? at : (known?.countersAt ?? null),
+    ...mergeCreationTimes(known, seen),
+    ...mergeGroup(known, seen),
+    origins: isKnown(seen.config) ? localOrigins(seen.config) : (known?.origins ?? []),
+    ...(baseline ? { counters: baseline, countersAt: at } : keptBaseline(known)),
     seenAt: at,
-    consumers: grew && isKnown(seen.consumers) ? seen.consumers.map((one) => remember(one, positions, at)) : positions,
-    leaderlessSince: since(leaderless, known?.leaderlessSince),
-    behindSince: since(behind, known?.behindSince),
-    movingSince: since(moving, known?.movingSince),
-    stepDownAt: leaderless ? (known?.stepDownAt ?? null) : null,
-    scaledFrom: !settling && hasReplicas(seen, known?.scaledFrom) ? null : (known?.scaledFrom ?? null),
-    // If the same stream still has everything, its deletion was never sent or had no effect.
-    deletedAt: grew && leader !== null && state.lastSeq > 0 && same ? null : (known?.deletedAt ?? null),
+    consumers: baseline ? mergeConsumers(known, seen, at) : (known?.consumers ?? []),
+    ...mergeTroubles(known, seen, probe),
+    scaledFrom: pendingReplicas(known, seen),
+    deletedAt: baseline ? pendingDeletion(known, seen) : (known?.deletedAt ?? null),
     goneOnRequestAt: null,
     restoringAt: known?.restoringAt ?? null,
-    anew: same ? null : anew,
+    anew: newerIncarnation(known, seen, at),
     restoredFrom: known?.restoredFrom ?? [],
-    owed: pending,
-    owedConsumers: lacking?.length ? lacking : undefined,
+    owed,
+    owedConsumers: pendingConsumers(known, seen),
     ...withLoss(before, known && history.loss),
   };
 }
 
+/** If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one. */
+function isNameReused(before: Entry, seen: ObservedStream): boolean {
+  if (before?.goneOnRequestAt == null || before.created == null) return false;
+  return creationTimes(seen).length === 0 || !isSameStream(before, seen);
+}
+
+/** Whether the probe shows that another stream has the name now. */
+const isOtherStream = (known: LedgerStream, seen: ObservedStream): boolean => !isSameStream(known, seen);
+
+/** Unlike `isSameStream`, this is false if the ledger or the probe has no creation time. */
+const isProvenSame = (known: LedgerStream, seen: ObservedStream): boolean =>
+  known.created != null && isKnown(seen.created) && isSameStream(known, seen);
+
+/** Relight has deleted the stream or is restoring it, so changes of it are expected. */
+const isBeingReplaced = ({ deletedAt, restoringAt }: LedgerStream): boolean => deletedAt != null || restoringAt != null;
+
+const hasLeader = ({ leader }: ObservedStream): boolean => knownOr(leader, null) !== null;
+
+/** The counters that a leader reports of a stream that has ever had a message; null: there are none. */
+function usedCounters(seen: ObservedStream): StreamCounters | null {
+  return hasLeader(seen) && isKnown(seen.state) && seen.state.lastSeq > 0 ? seen.state : null;
+}
+
+/** Whether what the stream has now may become its baseline. */
+function continuesBaseline(known: Entry, seen: ObservedStream, { isRemade, loss }: History): boolean {
+  if (known === undefined) return true;
+  if (isOtherStream(known, seen)) return false;
+  if (isRemade) return true;
+  if (loss || isUnchecked(known, seen)) return false;
+  return compareStates(asState(known.counters), asState(knownOr(seen.state, null))) === undefined;
+}
+
+const keptBaseline = (known: Entry): Pick<LedgerStream, "counters" | "countersAt"> => ({
+  counters: known?.counters ?? null,
+  countersAt: known?.countersAt ?? null,
+});
+
+/** The times of another stream with the same name are never added. */
+function mergeCreationTimes(known: Entry, seen: ObservedStream): Pick<LedgerStream, "created" | "createdToo"> {
+  if (known && isOtherStream(known, seen)) return { created: known.created, createdToo: known.createdToo ?? [] };
+  return {
+    created: knownOr(seen.created, known?.created ?? null),
+    createdToo: [...new Set([...(known ? knownTimes(known) : []), ...creationTimes(seen)])],
+  };
+}
+
+function mergeGroup(
+  known: Entry,
+  seen: ObservedStream,
+): Pick<LedgerStream, "raftGroup" | "replicas" | "storage" | "servers"> {
+  const { replicas = null, storage = null } = knownOr(seen.config, known) ?? {};
+  return {
+    raftGroup: knownOr(seen.raftGroup, null) ?? known?.raftGroup ?? null,
+    replicas,
+    storage,
+    // Only a leader knows the members for certain.
+    servers: known && !hasLeader(seen) ? known.servers : membersOf(seen),
+  };
+}
+
+/** The servers of a stream's or a consumer's group. With one replica, only the leader is reported. */
+function membersOf({ peers, leader }: Pick<ObservedStream, "peers" | "leader">): readonly string[] {
+  const [names, only] = [knownOr(peers, []).map(({ name, peer }) => name ?? peer), knownOr(leader, null)];
+  return names.length > 0 || only === null ? names : [only];
+}
+
+/** The consumers of a stream that sets a new baseline. */
+function mergeConsumers(known: Entry, seen: ObservedStream, at: string): readonly LedgerConsumer[] {
+  const positions = known === undefined || wasRestored(known, seen) ? [] : known.consumers;
+  return isKnown(seen.consumers) ? seen.consumers.map((one) => remember(one, positions, at)) : positions;
+}
+
+/** Each trouble keeps the time of the first probe that showed it, until a probe shows it no more. */
+function mergeTroubles(
+  known: Entry,
+  seen: ObservedStream,
+  probe: Probe,
+): Pick<LedgerStream, "leaderlessSince" | "behindSince" | "movingSince" | "stepDownAt"> {
+  const at = probe.takenAt;
+  const isLeaderless = reportsNoLeader(seen) || isForgottenByServer(known, seen, probe);
+  return {
+    leaderlessSince: isLeaderless ? (known?.leaderlessSince ?? at) : null,
+    behindSince: hasReplicaBehind(seen) ? (known?.behindSince ?? at) : null,
+    movingSince: isMoving(seen) ? (known?.movingSince ?? at) : null,
+    stepDownAt: isLeaderless ? (known?.stepDownAt ?? null) : null,
+  };
+}
+
+const reportsNoLeader = ({ leader, peers }: ObservedStream): boolean =>
+  leader === null && knownOr(peers, []).length > 0;
+
+/** A stream that no server reports may be on a server that answers but has forgotten it. */
+function isForgottenByServer(known: Entry, { leader, replicas }: ObservedStream, { servers }: Probe): boolean {
+  const isUnreported = !isKnown(leader) && knownOr(replicas, null)?.length === 0;
+  return isUnreported && servers.some(({ name, answers }) => answers === true && known?.servers.includes(name));
+}
+
+const hasReplicaBehind = (seen: ObservedStream): boolean => hasLeader(seen) && knownOr(seen.peers, []).some(isBehind);
+
+/** Servers before 2.15 do not report a move, but show more peers than replicas. */
+const isMoving = ({ desired, config, peers }: ObservedStream): boolean =>
+  desired !== null || (isKnown(config) && knownOr(peers, []).length > config.replicas);
+
+/** The restore that is still to come. What an unfinished one has left may be deleted again, so it does not count. */
+function pendingRestore(known: Entry, seen: ObservedStream): PendingRestore | null {
+  if (known?.owed == null) return null;
+  const isBack = known.restoringAt === null && hasLeader(seen) && isRestored(known.owed, seen);
+  return isBack ? null : known.owed;
+}
+
+/** The consumers that the stream had before its restore, and that were not seen since. */
+function pendingConsumers(known: Entry, seen: ObservedStream): LedgerStream["owedConsumers"] {
+  const present = knownOr(seen.consumers, []).map(({ name }) => name);
+  const lacking = known?.owedConsumers?.filter(({ name }) => !present.includes(name));
+  return lacking?.length ? lacking : undefined;
+}
+
+/** How many replicas a stream that Relight has scaled down must still get back. */
+function pendingReplicas(known: Entry, seen: ObservedStream): number | null {
+  if (known?.scaledFrom == null) return null;
+  return !isBeingReplaced(known) && hasReplicas(seen, known.scaledFrom) ? null : known.scaledFrom;
+}
+
+/** For a stream that sets a new baseline. If it is the same and has messages, its deletion was never sent or failed. */
+function pendingDeletion(known: Entry, seen: ObservedStream): string | null {
+  if (known?.deletedAt == null) return null;
+  return isProvenSame(known, seen) && usedCounters(seen) !== null ? null : known.deletedAt;
+}
+
+/** The stream with messages that has taken the name of the remembered one. It is forgotten when that one is back. */
+function newerIncarnation(known: Entry, seen: ObservedStream, at: string): LedgerHistory | null {
+  if (known === undefined || isProvenSame(known, seen)) return null;
+  const [created, counters, times] = [seen.created, usedCounters(seen), creationTimes(seen)];
+  const hasTakenName = isOtherStream(known, seen) && !isBeingReplaced(known);
+  if (!hasTakenName || !isKnown(created) || counters === null) return known.anew ?? null;
+  return { created, createdToo: times, counters: furtherOf(known.anew, times, counters), countersAt: at };
+}
+
 /** Whether the stream has all the replicas that it had before it was scaled down. */
-function hasReplicas({ leader, config, peers }: ObservedStream, wanted: number | null | undefined): boolean {
-  if (!wanted || knownOr(leader, null) === null || !isKnown(config) || !isKnown(peers)) return false;
-  const current = peers.filter(isCurrent);
-  return config.replicas >= wanted && current.length >= wanted;
+function hasReplicas(seen: ObservedStream, wanted: number): boolean {
+  const configured = knownOr(seen.config, null)?.replicas ?? 0;
+  const current = knownOr(seen.peers, []).filter(isCurrent).length;
+  return hasLeader(seen) && configured >= wanted && current >= wanted;
 }
 
 /** The counters that reach further: they never go back. */
@@ -213,13 +298,13 @@ function remember(consumer: ObservedConsumer, positions: readonly LedgerConsumer
   const known = positions.find(({ name }) => name === consumer.name);
   const further = (seen: number | null, before: number | null | undefined): number | null =>
     seen === null ? (before ?? null) : Math.max(seen, before ?? 0);
-  const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
+  const members = membersOf(consumer);
   const leader = knownOr(consumer.leader, null);
   return {
     name: consumer.name,
     durable: knownOr(consumer.durable, known?.durable ?? false),
     replicas: knownOr(consumer.replicas, known?.replicas ?? 1),
-    servers: peers.length > 0 ? peers : leader === null ? (known?.servers ?? []) : [leader],
+    servers: members.length > 0 ? members : (known?.servers ?? []),
     delivered: further(knownOr(consumer.delivered, null), known?.delivered),
     ackFloor: further(knownOr(consumer.ackFloor, null), known?.ackFloor),
     stepDownAt: (leader === null && known?.stepDownAt) || undefined,
