@@ -31,6 +31,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/cluster/plan/coverage.ts",
     "src/cluster/state/merge-ledger.ts",
     "src/cluster/change/plan-change.ts",
+    "src/cluster/plan/plan-removals.ts",
   ],
 
   "finding a loss": [

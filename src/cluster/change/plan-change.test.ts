@@ -6,6 +6,7 @@ import {
   sketchProbe,
   sketchStream,
 } from "../../../test/support/sketch-cluster.ts";
+import { remembered } from "../../../test/support/sketch-situation.ts";
 import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
@@ -212,6 +213,167 @@ describe("planChange: move", () => {
       "silent",
     ]);
     assert.deepEqual(codes(plan(move, { servers: ["n1", "n2", "n3"] })), ["no-candidate"]);
+  });
+});
+
+describe("planChange: replicas that differ", () => {
+  const state = { messages: 10, bytes: 100, firstSeq: 1, lastSeq: 10, deleted: 0 };
+  type Told = Partial<typeof state> & { readonly lost?: number };
+  const told = (replicas: Readonly<Record<string, Told>>): Situation => ({
+    stream: {
+      replicas: Object.entries(replicas).map(([server, { lost = 0, ...own }]) => ({
+        server,
+        state: { ...state, ...own },
+        lost,
+        leader: "n1",
+      })),
+    },
+  });
+  const less = { messages: 9 };
+
+  it("may lose the only one that has less than the leader, by any counter", () => {
+    for (const n3 of [less, { firstSeq: 2 }, { bytes: 99 }, { lost: 1 }, { lastSeq: 9, lost: 1 }])
+      assert.deepEqual(codes(plan(remove, told({ n1: {}, n2: {}, n3 }))), [], JSON.stringify(n3));
+  });
+
+  it("lose none if a second one differs by any counter", () => {
+    for (const n2 of [less, { firstSeq: 2 }, { lastSeq: 9 }, { bytes: 99 }, { lost: 1 }]) {
+      const situation = told({ n1: {}, n2, n3: { messages: 8 } });
+      for (const server of ["n2", "n3"])
+        assert.deepEqual(codes(plan({ ...remove, server }, situation)), ["diverged"], JSON.stringify(n2));
+    }
+  });
+
+  it("lose none if the leader has lost messages, or has not reported its own replica", () => {
+    for (const replicas of [
+      { n1: { lost: 1 }, n2: {}, n3: less },
+      { n1: { lost: 1 }, n2: {}, n3: {} },
+      { n2: {}, n3: { lost: 1 } },
+    ])
+      assert.deepEqual(codes(plan(remove, told(replicas))), ["diverged"], JSON.stringify(replicas));
+  });
+
+  it("are not moved, but may change their leader", () => {
+    for (const n2 of [{}, less]) {
+      const situation = told({ n1: {}, n2, n3: less });
+      assert.deepEqual([codes(plan(move, situation)), codes(plan(stepDown, situation))], [["diverged"], []]);
+    }
+  });
+});
+
+describe("planChange: any change", () => {
+  it("is refused while two servers claim to lead", () => {
+    for (const change of [remove, move, stepDown])
+      assert.deepEqual(codes(plan(change, { stream: { claimants: ["n1", "n2"] } })), ["two-leaders"]);
+  });
+
+  it("needs a meta leader, unless it is a step-down", () => {
+    const { meta } = sketchProbe(four, []);
+    const probe = { meta: { ...meta, leader: null, whyNoLeader: "an election", claims: [] } } as Partial<Probe>;
+    const isRefused = (change: Change, stream = {}): boolean =>
+      codes(plan(change, { probe, stream })).includes("meta-leader");
+    assert.deepEqual([isRefused(remove), isRefused(move), isRefused(stepDown)], [true, true, false]);
+    assert.equal(isRefused(remove, { claimants: ["n1", "n2"] }), false, "a partition explains it");
+  });
+
+  it("is refused for a stream with more peers than replicas, and for a move without the system account", () => {
+    const { config } = sketchStream("S", { replicas: 2 });
+    assert.deepEqual(codes(plan(move, { stream: { config } })), ["moving"]);
+    assert.deepEqual(codes(plan(move, withoutSystem)), ["no-sight"]);
+  });
+
+  it("is refused for a stream whose place nobody knows", () => {
+    const stream = { leader: null, claimants: [], peers: [] };
+    assert.deepEqual(codes(plan(stepDown, { stream })), ["no-leader", "last-copy"]);
+  });
+
+  it("says what to send, and what to check before and after", () => {
+    const summary = (change: Change) => {
+      const { id, target, precondition, verify, arguments: given } = plan(change).step;
+      return [
+        id,
+        target.account,
+        target.stream,
+        target.server,
+        given.lastSeq,
+        verify.done,
+        ...precondition.map(({ code }) => code),
+      ];
+    };
+    assert.deepEqual(summary(remove), [
+      ...["peer-remove:APP/S n3", "APP", "S", "n3", 10, "replicas-current"],
+      ...["one-meta-leader", "streams-at-quorum", "candidates", "no-change-in-flight"],
+    ]);
+    assert.deepEqual(summary(move), [
+      ...["move:APP/S off n3", "APP", "S", "n3", 10, "replicas-current"],
+      ...["one-meta-leader", "server-answers", "no-change-in-flight", "candidates"],
+    ]);
+    assert.deepEqual(summary(stepDown), ["step-down:APP/S", "APP", "S", null, null, "leader-stable"]);
+    for (const change of [remove, move, stepDown]) {
+      const { step } = plan(change, { stream: { state: { unseen: "not-told" } } });
+      assert.deepEqual([step.arguments.lastSeq, step.evidence.length], [null, 1]);
+    }
+  });
+
+  it("goes by the versions that the servers report, and not by that of the connected one", () => {
+    const request = requestOf({ version: "2.10.27" });
+    assert.deepEqual(codes(planChange(request, { ...stepDown, stream: "S", preferred: "n2" }, "2.15.1")), ["version"]);
+  });
+
+  it("is for the stream of the credential's account, or else for one that was asked", () => {
+    const accountOf = (own: Probe["sight"]["account"], answers: Record<string, "answered" | "not-asked">) => {
+      const accounts = Object.entries(answers).map(([account, kind]) => ({
+        name: account,
+        inventory: "complete" as const,
+        streams: [sketchStream("S", { peers: ["+n1", "+n2"], leader: "n1" }, { account, answer: { kind } })],
+      }));
+      const sight = { ...sketchProbe(four, []).sight, account: own };
+      return plan(stepDown, { probe: { accounts, sight } }).step.target.account;
+    };
+    assert.equal(accountOf("B", { A: "answered", B: "answered" }), "B");
+    assert.equal(accountOf({ unseen: "forbidden" }, { A: "not-asked", B: "answered" }), "B");
+    assert.throws(
+      () => accountOf("B", { A: "not-asked" }),
+      (error) => isRelightError(error, "STREAM_NOT_FOUND"),
+    );
+  });
+
+  it("is not for a stream that only the ledger knows", () => {
+    const ledger = { ...emptyLedger, streams: [remembered("S", ["n1"])] };
+    assert.throws(
+      () => planChange({ ...requestOf({ probe: { accounts: [] } }), ledger }, { ...stepDown, stream: "S" }),
+      (error) => isRelightError(error, "STREAM_NOT_FOUND"),
+    );
+  });
+});
+
+describe("planChange: what the operator is told", () => {
+  const withDead = { servers: ["n1", "n2", "!n3"], peers: ["+n1", "+n2", "-n3"] } as const;
+
+  it("warns from 2.12 on that a silent server outside the group would be chosen", () => {
+    const warns = (version: string, servers: readonly string[]): boolean =>
+      plan(remove, { ...withDead, servers, version }).blockers.some(({ text }) => /would choose/.test(text));
+    const more = [...withDead.servers, "!n4"];
+    assert.deepEqual([warns("2.12.3", more), warns("2.11.9", more)], [true, false]);
+    assert.equal(warns("2.12.3", withDead.servers), false);
+  });
+
+  it("warns of an election only if the leader is removed", () => {
+    const warns = (server: string): boolean => /without a leader/.test(plan({ ...remove, server }).step.risk);
+    assert.deepEqual([warns("n1"), warns("n3")], [true, false]);
+  });
+
+  it("offers to replace a silent replica only if there are others", () => {
+    const hintOf = (situation: Situation): string =>
+      plan(move, situation).blockers.find(({ code }) => code === "silent")?.hint ?? assert.fail("not refused");
+    assert.match(hintOf(withDead), /relight stream cluster peer-remove S n3$/);
+    assert.doesNotMatch(hintOf({ ...withDead, peers: ["-n3"] }), /peer-remove/);
+  });
+
+  it("offers to undo a step-down by a command only if that can name the leader", () => {
+    const canUndo = (situation: Situation): boolean => /--preferred/.test(plan(stepDown, situation).step.undo ?? "");
+    const situations = [{}, { version: "2.10.27" }, { stream: { leader: null, claimants: [] } }];
+    assert.deepEqual(situations.map(canUndo), [true, false, false]);
   });
 });
 
