@@ -282,6 +282,10 @@ describe("planChange: any change", () => {
     assert.deepEqual(codes(plan(move, withoutSystem)), ["no-sight"]);
   });
 
+  it("has no other reason against the removal of the only replica, even without a spare server", () => {
+    assert.deepEqual(codes(plan(remove, { servers: ["n3"], peers: ["+n3"], stream: { leader: "n3" } })), ["last-copy"]);
+  });
+
   it("is refused for a stream whose place nobody knows", () => {
     const stream = { leader: null, claimants: [], peers: [] };
     assert.deepEqual(codes(plan(stepDown, { stream })), ["no-leader", "last-copy"]);

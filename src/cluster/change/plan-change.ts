@@ -243,12 +243,11 @@ function checkAnyChange(view: View, stream: StreamHealth, change: StreamChange, 
 function lackingReplica({ replicas, leader }: StreamHealth): string | null {
   const led = replicas.find(({ server }) => server === leader);
   if (led === undefined) return null;
-  const [odd, ...more] = replicas.filter((one) => {
-    const { state, lost } = one;
+  const [odd, ...more] = replicas.filter(({ state, lost }) => {
     const { messages, firstSeq, lastSeq, bytes } = led.state;
     const same =
       state.messages === messages && state.firstSeq === firstSeq && state.lastSeq === lastSeq && state.bytes === bytes;
-    return one !== led && (!same || lost > 0);
+    return !same || lost > 0;
   });
   if (odd === undefined || more.length > 0 || led.lost > 0) return null;
   return odd.state.lastSeq <= led.state.lastSeq && odd.state.messages <= led.state.messages ? odd.server : null;

@@ -216,6 +216,7 @@ describe("the restore of a lost stream", () => {
     ["if one of its servers is not known", { ...vanished, known: { servers: ["n3", "n9"] } }, {}, "is blocked"],
     ["if nobody knows its servers", { ...vanished, known: { servers: [] } }, {}, "is blocked"],
     ["if it has no leader", { ...emptied, streams: [replicated("ONE", ["+n3"], null)] }, {}, "is blocked"],
+    ["if it answers, and nothing else knows it", { ...answering(0), known: null, backups: [] }, {}, "is blocked"],
     ["if only a backup knows it", { known: null, streams: [], backups: [] }, {}, "goes on"],
     ["if only the cluster knows it", { known: null, backups: [] }, {}, "is blocked"],
     ["if it has no baseline, after a cut-off restore", noBaseline, cutOff, "goes on"],
@@ -234,14 +235,14 @@ describe("the restore of a lost stream", () => {
   const chosen = (sketch: Sketch, changes: Partial<LostStream>) => {
     const view = viewWith(sketch);
     const coverage = coverageOfLoss(view, lostIn(view, changes));
-    return [verdictOf(coverage), coverage.backup?.lastSeq];
+    return [verdictOf(coverage), coverage.backup && coverage.backup.lastSeq];
   };
 
   it("uses a backup only if that has one of the lost messages", () => {
     const wentBack = { wentBack: loss };
     assert.deepEqual(chosen({ backups: [saved(401)] }, wentBack), [short, 401]);
-    assert.deepEqual(chosen({ backups: [saved(400)] }, wentBack), [none, undefined]);
-    assert.deepEqual(chosen({ backups: [saved(500, { takenAt: before(0) })] }, wentBack), [none, undefined]);
+    assert.deepEqual(chosen({ backups: [saved(400)] }, wentBack), [none, null]);
+    assert.deepEqual(chosen({ backups: [saved(500, { takenAt: before(0) })] }, wentBack), [none, null]);
     assert.deepEqual(chosen({ backups: [saved(400, { created: foreign })] }, wentBack), [none, 400]);
   });
 

@@ -200,7 +200,7 @@ export const placed = ({ health }: LostStream, { backup }: Coverage): StreamHeal
  */
 function isLostInPlace(view: View, { key, health }: LostStream): boolean {
   const homes = view.memory.get(key)?.servers ?? [];
-  const isAnswering = health === null || (health.leader !== null && health.movedFrom.length === 0);
+  const isAnswering = health === null || health.leader !== null;
   return isAnswering && homes.length > 0 && homes.every((name) => view.servers.get(name)?.kind === "alive");
 }
 

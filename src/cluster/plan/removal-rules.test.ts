@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { sketchServer } from "../../../test/support/sketch-cluster.ts";
 import {
   backup,
   before,
@@ -116,6 +117,23 @@ describe("the removal of a server, by the streams on it", () => {
   ]);
 });
 
+describe("the removal of a server, by the room on the others", () => {
+  const { jetstream } = sketchServer("n4");
+  const withFree = (freeStorage: number): Sketch => ({
+    streams: [shortOfN3()],
+    server: { n4: { jetstream: { ...jetstream, freeStorage } } },
+  });
+  itJudges([
+    ["is safe if every candidate has room for the stream", withFree(50_000), "safe"],
+    ["asks if the meta leader may choose one without", withFree(49_999), "asks"],
+  ]);
+
+  it("names that server in its evidence", () => {
+    const isNamed = (free: number): boolean => /choose n4/.test(removalOf(withFree(free)).evidence.join());
+    assert.deepEqual([50_000, 49_999].map(isNamed), [false, true]);
+  });
+});
+
 describe("the removal of a server, by streams that were lost elsewhere", () => {
   const emptied = { streams: [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })], memory: [remembered("ONE", ["n3"])] };
   const consumer = { name: "a", durable: true, replicas: 1, servers: ["n3"], delivered: 90, ackFloor: 80 };
@@ -186,6 +204,10 @@ describe("the removal of a server, by accounts that do not list their streams", 
     ],
   ]);
 
+  it("needs no ledger for one that is released", () => {
+    assert.equal(verdictOf({ ...onlyInLedger, ...neverSeen, words: { released: ["B/*"] } }), "asks, gives up ONE");
+  });
+
   it("has the age of the ledger and the repository's list as evidence", () => {
     const lines = (sketch: Sketch): number => removalOf(sketch).evidence.length;
     assert.deepEqual([{}, neverSeen, { ...noCredential, ...inRepository }].map(lines), [0, 1, 2]);
@@ -217,6 +239,16 @@ describe("the removal of a server, by the meta group", () => {
   });
 });
 
+it("the removal of a server has evidence of each stream on it, and of each consumer that is only there", () => {
+  const audit = { name: "audit", durable: true, replicas: 1, servers: ["n3"], delivered: 90, ackFloor: 80 };
+  const memory = [remembered("ORDERS", ["n1", "n2", "n3"], { consumers: [audit] })];
+  const { evidence } = removalOf({ streams: [shortOfN3(), replicated("ELSE", ["+n1"], "n1")], memory });
+  assert.deepEqual(
+    evidence.map((line) => /APP\/\w+(?: > \w+)?/.exec(line)?.[0]),
+    ["APP/ORDERS", "APP/ORDERS > audit"],
+  );
+});
+
 describe("the order of removals", () => {
   const order = (sketch: Sketch): readonly string[] =>
     stepsOf(sketch).map(({ id, after, target }) => `${id} of ${target.server} after ${after.join() || "nothing"}`);
@@ -234,6 +266,8 @@ describe("the order of removals", () => {
     const firstWith = (home: string): string | undefined =>
       stepsOf({ ...twoGone, ...onlyOnN3, memory: [remembered("ONE", [home])] })[0]?.id;
     assert.deepEqual(["n2", "n3"].map(firstWith), ["peer-remove:n3", "peer-remove:n2"]);
+    const bothBlocked = stepsOf({ ...twoGone, streams: [unanswered("ONE")] });
+    assert.equal(bothBlocked[0]?.id, "peer-remove:n2");
   });
 
   it("takes over the steps and blockers of the server's own streams, each once", () => {

@@ -388,8 +388,13 @@ describe("a server in the ledger", () => {
   }
 });
 
+it("the ledger keeps the baseline of a temporary stream while that is listed", () => {
+  const name = "LOG_relight_Pksx5Zq1NiM0PRgMgZEaGY";
+  assertHas(merged({ memory: [remembered(name, three)], streams: [unanswered(name)] }).streams[0], kept);
+});
+
 it("the ledger is sorted by server, and by account and stream", () => {
-  const keys = ["B/a", "A/b", "B/c", "A/a", "B/b", "A/c"];
+  const keys = ["A/c", "B/a", "A/b", "B/c", "A/a", "B/b"];
   const memory = keys.map((key) => remembered(key.slice(2), three, { account: key.slice(0, 1) }));
   const { servers, streams } = merged({ servers: ["n2", "n3", "n1"], memory });
   assert.deepEqual(
