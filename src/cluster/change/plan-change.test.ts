@@ -253,6 +253,10 @@ describe("planChange: replicas that differ", () => {
       assert.deepEqual(codes(plan(remove, told(replicas))), ["diverged"], JSON.stringify(replicas));
   });
 
+  it("do not lose their leader, even if only that has lost messages", () => {
+    assert.deepEqual(codes(plan({ ...remove, server: "n1" }, told({ n1: { lost: 1 }, n2: {}, n3: {} }))), ["diverged"]);
+  });
+
   it("are not moved, but may change their leader", () => {
     for (const n2 of [{}, less]) {
       const situation = told({ n1: {}, n2, n3: less });
