@@ -21,6 +21,8 @@ export interface Problem {
   readonly about: { readonly account: string; readonly stream: string } | undefined;
   /** Set if it is about streams that were lost together. */
   readonly incident?: { readonly id: string; readonly streams: number } | undefined;
+  /** Set if all that is missing is the history that a restore of a tail has left out. */
+  readonly isTail?: true | undefined;
 }
 
 export const unreadableTitle = "The repository cannot be read.";
@@ -119,6 +121,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   return {
     id,
     incident,
+    ...(group.every((one) => one.id.startsWith("tail ")) && { isTail: true }),
     state,
     kind,
     cause,

@@ -11,7 +11,7 @@ import { NotAllowed } from "./not-allowed.tsx";
 
 /** The two ways to end the loss of a stream, or an incident. */
 export function LossActions({ problem }: { readonly problem: Problem }) {
-  const { hint, about, incident } = problem;
+  const { hint, about, incident, isTail } = problem;
   const [isIntended, setIntended] = useState(false);
   const [undo, release] = [...hint.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
   // The plan stands above, with its own button and command.
@@ -22,22 +22,25 @@ export function LossActions({ problem }: { readonly problem: Problem }) {
     : linkTo(["streams", about?.account ?? "", what], { undo: "last" });
   return (
     <>
-      <p>Undo brings the messages back, and keeps what has come since. You see its plan first.</p>
+      <p>
+        Undo brings the messages back, and keeps what has come since. You see its plan first.
+        {isTail && " The stream is paused meanwhile, so choose a quiet hour."}
+      </p>
       <p class="actions">
         <button type="button" class="main" onClick={() => location.assign(link)}>
           Undo<span class={incident ? undefined : "unseen"}> the loss of {what}</span>
         </button>
         {release && (
           <button type="button" aria-expanded={isIntended} onClick={() => setIntended(!isIntended)}>
-            This was intended
+            {isTail ? "Nobody needs the history" : "This was intended"}
           </button>
         )}
       </p>
       {isIntended && release && <Release order={{ ...about, incident: incident?.id, confirm: what }} />}
       <details open={isIntended}>
-        <summary>On the command line{release && ", or if it was intended"}</summary>
+        <summary>On the command line{release && !isTail && ", or if it was intended"}</summary>
         {undo && <Command text={undo} />}
-        {release && <p>If the change was intended, this ends the alarm:</p>}
+        {release && <p>If {isTail ? "nobody needs the history" : "the change was intended"}, this ends the alarm:</p>}
         {release && <Command text={release} />}
       </details>
     </>
