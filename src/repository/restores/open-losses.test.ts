@@ -43,6 +43,23 @@ describe("RP-85: the open losses of a stream", () => {
     assert.deepEqual(openLosses(entry, [partial(0)]), []);
   });
 
+  it("include the last backup if any comparison misses something of any of its states", () => {
+    const compared = [
+      { backups: [first], missing: 0 },
+      { backups: [second, last], missing: 1 },
+    ];
+    assert.deepEqual(openLosses(entry, [restore({ compared })]), [last]);
+    assert.deepEqual(openLosses({ ...entry, beforeLosses: [first, second] }, [partial(1)]), [last, second, first]);
+  });
+
+  it("open again when a stream is created or replaced after the restore that ended them", () => {
+    const lost = { ...entry, beforeLosses: [first] };
+    const undo = restore({ undoes: [first] });
+    assert.deepEqual(openLosses(lost, [undo, restore({})]), []);
+    for (const action of ["create", "replace"] as const)
+      assert.deepEqual(openLosses(lost, [undo, restore({ action })]), [first]);
+  });
+
   it("include the last backup if the restore has compared a followed state of it", () => {
     assert.deepEqual(openLosses(entry, [partial(1, later)]), [last]);
     const record = { pack: "", offset: 0, length: 0, followed: { chain: "", number: 1, at: last, since: second } };
@@ -62,7 +79,7 @@ describe("RP-85: the open losses of a stream", () => {
   });
 
   it("are not changed by a restore of another stream, or to other servers", () => {
-    for (const other of [{ stream: "COPY" }, { isElsewhere: true }]) {
+    for (const other of [{ stream: "COPY" }, { account: "OTHER" }, { isElsewhere: true }]) {
       assert.deepEqual(openLosses(entry, [{ ...partial(1), ...other }]), []);
       assert.deepEqual(openLosses({ ...entry, vanishedAt: later }, [restore({ undoes: [last], ...other })]), [last]);
     }
