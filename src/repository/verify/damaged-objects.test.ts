@@ -51,12 +51,13 @@ describe("a damaged repository", () => {
         copy[at] = (copy[at] as number) ^ 1;
         return copy;
       };
+      const truncated = bytes.subarray(0, bytes.length >> 1);
       const damages = [
         flipped(0),
         flipped(60),
         flipped(bytes.length >> 1),
         flipped(bytes.length - 2),
-        bytes.subarray(0, bytes.length >> 1),
+        truncated,
         undefined,
         other,
       ];
@@ -76,6 +77,11 @@ describe("a damaged repository", () => {
             damage === undefined && (/^(snapshots|reports)/.test(object) || object.endsWith(spareKey));
           if (isForgotten) unnoticeable++;
           assert.deepEqual(named, isForgotten ? [] : [object]);
+          // It needs no message to find these.
+          for (const share of damage === undefined || damage === truncated ? [0, 0.5] : []) {
+            const found: string[] = (await verifyRepository(repository, { share })).damages.map((one) => one.object);
+            assert.deepEqual(found, named, `with a share of ${share}`);
+          }
           const namesIt = (error: unknown): undefined =>
             void assert.ok(isDamage(error) && error.message.includes(object), String(error));
           for (const [name, entry] of (await entriesOf(repository, "latest").catch(namesIt)) ?? []) {
