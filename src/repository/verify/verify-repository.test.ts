@@ -338,8 +338,15 @@ describe("what a verification covers", () => {
     assert.deepEqual(damagedIn(await verifyRepository(site)), [pack]);
   });
 
-  it("is one pack for even the smallest share", async () => {
-    assert.equal((await verifyRepository(small.open(), { share: Number.MIN_VALUE })).read, 1);
+  it("is a pack with messages for even the smallest share, also if chance picks only records", async (context) => {
+    // The first roll is for the pack of the record.
+    let rolls = 0;
+    context.mock.method(Math, "random", () => (rolls++ === 0 ? 0 : 0.5));
+    const [lucky, unlucky] = [
+      await verifyRepository(small.open(), { share: 0.01 }),
+      await verifyRepository(small.open(), { share: 0.01 }),
+    ];
+    assert.deepEqual([lucky.messages, unlucky.messages, unlucky.read], [3, 3, 1]);
   });
 
   it("ends when it is cancelled, and calls nothing damaged for that", async () => {

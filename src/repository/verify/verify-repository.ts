@@ -84,8 +84,10 @@ export async function verifyRepository(
   const chosen = new Set(
     [...segments.keys()].filter((pack) => Math.random() < share || (readsMessages && suspects?.has(`packs/${pack}`))),
   );
-  // A small repository must not pass a check of its messages with none of them read.
-  if (share > 0 && chosen.size === 0 && segments.size > 0) chosen.add([...segments.keys()][randomInt(segments.size)]!);
+  // A small repository must not pass a check of its messages with none of them read. Packs of records have none.
+  const withMessages = [...segments].flatMap(([pack, inPack]) => (inPack.size > 0 ? pack : []));
+  if (share > 0 && withMessages.length > 0 && !withMessages.some((pack) => chosen.has(pack)))
+    chosen.add(withMessages[randomInt(withMessages.length)] as string);
   const total = [...chosen].reduce((sum, pack) => sum + bytesOf(segments.get(pack)), 0);
   let done = 0;
   let messages = 0;
