@@ -58,10 +58,8 @@ before(async () => {
 });
 
 describe("RP-30: verify, of a pack with messages", () => {
-  // The chance of each pack is 0.5, so the last share reads it and the one before only makes sure to read some pack.
-  for (const share of [0, 0.4, 0.6, 1]) {
-    it(`finds it missing or truncated, and accepts bytes after its end, with a share of ${share}`, async (context) => {
-      context.mock.method(Math, "random", () => 0.5);
+  for (const share of [0, 0.5, 1]) {
+    it(`finds it missing or truncated, and accepts bytes after its end, with a share of ${share}`, async () => {
       for (const change of [missing, truncated, emptied, extended]) {
         const written = small.copy();
         await written.change(pack, change);
@@ -158,7 +156,8 @@ describe("RP-30: verify, of a repository with a history", () => {
     for (const [change, share] of [
       [missing, 0],
       [truncated, 0],
-      [truncated, 0.5],
+      [missing, 0.01],
+      [truncated, 0.01],
       [flipped, 1],
     ] as const) {
       const written = history.copy();
