@@ -8,7 +8,7 @@ import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { writeRelease } from "../snapshots/releases.ts";
 import { parseShard } from "../snapshots/shard.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
-import { earlierClock, type ForgetPolicy, forgetSnapshots, planForget, policyFault } from "./forget.ts";
+import { earlierClock, type ForgetPolicy, forgetSnapshots, lastBackups, planForget, policyFault } from "./forget.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 /** A policy that keeps none of the snapshots in these tests. */
@@ -130,6 +130,13 @@ describe("forget", () => {
   it("RP-32: keeps a damaged snapshot until it is named, and never in place of a good one", async () => {
     const [catalogue, , , , newest = assert.fail()] = withSnapshots(4, 3, 2, 1);
     catalogue.put(newest.name, damaged);
+    const decisions = await forgetSnapshots(catalogue, { last: 2 }, { dryRun: true });
+    assert.deepEqual(
+      decisions.map(({ reasons }) => reasons),
+      [[], ["last"], ["last"], ["damaged"]],
+    );
+    const last = await lastBackups(catalogue, await catalogue.snapshots());
+    assert.equal(last.get("APP/ORDERS")?.entry.takenAt, hoursAgo(2));
     assert.deepEqual(await forget(catalogue, { last: 2 }), [3, 2, 1]);
     assert.deepEqual(await forget(catalogue, { only: [newest.id] }), [3, 2]);
   });
@@ -257,6 +264,7 @@ describe("what no policy forgets", () => {
     assert.deepEqual(await forget(claimed(claim), keepNone), [4, 1]);
     for (const other of [undefined, { site: "ours" }, { ...claim, site: "third" }])
       assert.deepEqual(await forget(claimed(other), keepNone), [1]);
+    assert.deepEqual(await forget(Object.assign(claimed(claim), { site: undefined }), keepNone), [1]);
     const catalogue = claimed(claim);
     assert.deepEqual(await forget(catalogue, { only: (await catalogue.snapshots()).map(({ id }) => id) }), [1]);
   });

@@ -183,9 +183,14 @@ describe("RP-30: verify, of a repository with a history", () => {
 
   it("reads the packs that chance picks for a share, and no others", async (context) => {
     let rolls = 0;
-    context.mock.method(Math, "random", () => (rolls++ % 3) / 3);
+    context.mock.method(Math, "random", () => (rolls < 15 ? (rolls++ % 3) / 3 : 0.5));
     assert.equal((await verifyRepository(history.open(), { share: 1 / 3 })).read, 5);
     assert.equal((await verifyRepository(history.open())).read, 0);
+    const [object = ""] = messagePacks;
+    const suspects = new Map([
+      [object, { code: "OBJECT_MISSING", object, text: "", streams: [], snapshots: [] } as const],
+    ]);
+    assert.equal((await verifyRepository(history.open(), { share: 0.01, suspects })).read, 1);
   });
 });
 
@@ -261,6 +266,7 @@ describe("RP-34, RP-35: verify, on a store that keeps objects back", () => {
     for (const object of [pack, objectOf(entry.record), snapshot]) {
       const found = await verifyRepository(small.open(failing(small, object, "STORE_DENIED")), { share: 1 });
       assert.deepEqual([found.damages, unavailableIn(found)], [[], [["STORE_DENIED", object]]]);
+      assert.deepEqual(found.unavailable?.[0]?.streams, object === snapshot ? [] : ["APP/ORDERS"]);
     }
   });
 
@@ -329,6 +335,15 @@ describe("what a verification covers", () => {
     assert.deepEqual(await covered(other), [1, 0, 0]);
   });
 
+  it("is each record once, however many snapshots repeat it", async (context) => {
+    const written = small.copy();
+    await written.snapshot(2, [entry]);
+    const repository = written.open();
+    const reading = context.mock.method(repository, "readPiece");
+    await verifyRepository(repository);
+    assert.equal(reading.mock.callCount(), 1);
+  });
+
   it("is also the snapshots that are set aside", async () => {
     const written = small.copy();
     await written.change(pack, missing);
@@ -394,7 +409,9 @@ describe("RP-31, RP-37: a verification after one that found damage", () => {
     const full = `keys/${written.repository.keyRing.id}`;
     await written.repository.keyRing.add({ recipients: [recipient] }, { messages: false });
     await written.store.delete(full);
-    const found = await verifyAndReport(await Repository.open(written.store, { identities: [identity] }));
+    const writeOnly = await Repository.open(written.store, { identities: [identity] });
+    assert.deepEqual(damagedIn(await verifyRepository(writeOnly)), []);
+    const found = await verifyAndReport(writeOnly);
     assert.deepEqual([found.read, damagedIn(found)], [0, [changed]]);
   });
 
