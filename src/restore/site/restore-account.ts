@@ -8,7 +8,7 @@ import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { latestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
-import type { EventContext } from "../../system/context.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
 import { type BackupRequest, chooseBackups, optionsToRestore, selectBackups } from "../choose/choose-backups.ts";
 import { lossReportOf } from "../job/restore-result.ts";
 import { runTasks } from "../job/schedule.ts";
@@ -74,7 +74,7 @@ export async function restoreAccount(
   request: AccountRequest,
 ): Promise<RestoredAccount> {
   const { api } = session;
-  const begun = new Date();
+  const begun = clockOf(context).now();
   await using run = await joinRun(context, repository, request, {
     session,
     target: accountTarget(request.connected),
