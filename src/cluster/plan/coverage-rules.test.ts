@@ -235,7 +235,7 @@ describe("the restore of a lost stream", () => {
   const chosen = (sketch: Sketch, changes: Partial<LostStream>) => {
     const view = viewWith(sketch);
     const coverage = coverageOfLoss(view, lostIn(view, changes));
-    return [verdictOf(coverage), coverage.backup && coverage.backup.lastSeq];
+    return [verdictOf(coverage), coverage.backup === null ? null : coverage.backup.lastSeq];
   };
 
   it("uses a backup only if that has one of the lost messages", () => {

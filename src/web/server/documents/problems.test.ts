@@ -35,3 +35,9 @@ it("puts a repository that cannot be read first, with the alarms that it causes"
     ["The repository cannot be read. 2", "B has no recent backup. 1"],
   );
 });
+
+it("tells the history of a tail from a loss that the same stream has too", () => {
+  const lost = (id: string): AlarmRow => ({ ...late("A", "09:00"), id, kind: "history" });
+  assert.equal(problemsOf([lost("tail APP/A")])[0]?.isTail, true);
+  assert.equal(problemsOf([lost("tail APP/A"), lost("vanished APP/A")])[0]?.isTail, undefined);
+});
