@@ -74,7 +74,7 @@ export async function restoreAccount(
   request: AccountRequest,
 ): Promise<RestoredAccount> {
   const { api } = session;
-  const begun = clockOf(context).now();
+  const begun = new Date(clockOf(context).now());
   await using run = await joinRun(context, repository, request, {
     session,
     target: accountTarget(request.connected),
