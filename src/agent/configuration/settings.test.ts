@@ -219,8 +219,8 @@ describe("the agent's configuration", () => {
   }
 
   it("has an example with every key, whose values are right when they are switched on", () => {
-    Object.assign(process.env, { NATS_PASSWORD: "secret", NATS_TOKEN: "secret" });
-    process.env.SLACK_WEBHOOK = "https://example.com/slack";
+    for (const [, name = ""] of exampleFile().matchAll(/: \$([A-Z_]+)/g))
+      process.env[name] = "https://example.com/secret";
     // Comments have one blank after the #, and settings have none or several.
     const text = new ConfigurationText(exampleFile().replace(/^#(?=\w| {2})/gm, ""), "/relight.yaml");
     configurationKind.read(text.root, text);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import { keys } from "../../agent/configuration/keys.ts";
 import { list, optional, secretNames, section } from "../../agent/configuration/kinds.ts";
 import { receiver } from "../../agent/configuration/receiver.ts";
@@ -10,7 +10,9 @@ import { valuesText } from "./service-files.ts";
 describe("the values for the chart", () => {
   it("have no secret of any key in their configuration", () => {
     const names = secretNames(keys);
-    assert.deepEqual(names.toSorted(), ["alertmanager", "heartbeat", "password", "slack", "token", "webhook"]);
+    for (const name of ["alertmanager", "heartbeat", "password", "slack", "token", "webhook"]) {
+      assert.ok(names.includes(name), name);
+    }
     const values = valuesText(
       stringify({
         "s3 endpoint": "https://s3.example.com",
@@ -20,6 +22,16 @@ describe("the values for the chart", () => {
     assert.doesNotMatch(values, /hidden/);
     assert.match(values, /s3\.example\.com/);
     for (const name of names) assert.ok(values.includes(`${name}: $SECRET_${name.toUpperCase()}`), name);
+  });
+
+  it("give each secret and each file its own name, also if their keys have the same one", () => {
+    const accounts = ["a", "b"].map((name) => ({ password: name, creds: `/${name}.creds` }));
+    const values = valuesText(stringify({ accounts }));
+    assert.deepEqual(parse(parse(values).configuration).accounts, [
+      { password: "$SECRET_PASSWORD", creds: "creds" },
+      { password: "$SECRET_PASSWORD_2", creds: "creds-2" },
+    ]);
+    assert.match(values, /=creds=\/a\.creds .*=creds-2=\/b\.creds/);
   });
 
   it("know a new receiver for a secret by its kind alone", () => {

@@ -165,10 +165,17 @@ const fileKeys = [
 export function valuesText(configuration: string, directory = "."): string {
   const [files, variables, more]: [string[], string[], string[]] = [[], [], []];
   const secrets = new Set(secretNames(keys).map(plainly));
+  // A key can stand in several sections, such as the password of each account.
+  const uses = new Map<string, number>();
+  const unusedName = (name: string): string => {
+    const count = (uses.get(name) ?? 0) + 1;
+    uses.set(name, count);
+    return count === 1 ? name : `${name}-${count}`;
+  };
   const inPod = (key: unknown, value: unknown): unknown => {
     const name = String(key).replace(" ", "-");
     if (secrets.has(plainly(String(key))) || (name === "server" && String(value).includes("@"))) {
-      variables.push(`SECRET_${name.toUpperCase().replace(/\W/g, "_")}`);
+      variables.push(`SECRET_${unusedName(name).toUpperCase().replace(/\W/g, "_")}`);
       return `$${variables.at(-1)}`;
     }
     // The chart sets its own.
@@ -178,8 +185,8 @@ export function valuesText(configuration: string, directory = "."): string {
       return undefined;
     }
     if (!fileKeys.includes(String(key))) return value;
-    const entries = [value].flat().map((given, index) => {
-      const numbered = index === 0 ? name : `${name}-${index + 1}`;
+    const entries = [value].flat().map((given) => {
+      const numbered = unusedName(name);
       const [entry, path] = name.endsWith("context")
         ? [`${numbered}.json`, loadContext(String(given), process.env).path]
         : [numbered, resolve(directory, String(given))];
