@@ -90,6 +90,18 @@ export class WrittenRepository {
     return entryOf(stream, 1, { record: place, packs: packsOfRecord(record) });
   }
 
+  /** A record for each stream, all in one pack, as a real run stores them. */
+  async backups(streams: Readonly<Record<string, readonly Segment[]>>): Promise<readonly StreamEntry[]> {
+    const writer = this.repository.recordWriter();
+    const entries = await Array.fromAsync(Object.entries(streams), async ([stream, segments]) => {
+      const record = { stream, segments, pages: [], live: new SequenceRanges(), before: [] } as unknown as StreamRecord;
+      const place = await writer.add(encodeRecord(record, segments));
+      return entryOf(stream, 1, { record: place, packs: packsOfRecord(record) });
+    });
+    await writer.finish();
+    return entries;
+  }
+
   /** Returns the object's name. `age`: in hours. */
   snapshot(age: number, streams: readonly StreamEntry[], fields: Partial<Snapshot> = {}): Promise<string> {
     const [started, finished] = [hoursAgo(age), hoursAgo(age)];

@@ -58,6 +58,21 @@ before(async () => {
 });
 
 describe("RP-30: verify, of a pack with messages", () => {
+  it("finds it truncated if its stream's record shares a pack with another one", async () => {
+    const written = blank.copy();
+    const streams = { ORDERS: await written.messages(), BILLS: await written.messages() };
+    await written.snapshot(1, await written.backups(streams));
+    for (const [stream, [first]] of Object.entries(streams)) {
+      const damaged = written.copy();
+      await damaged.change(objectOf(first), truncated);
+      const { damages } = await verifyRepository(damaged.open(), { share: 1 });
+      assert.deepEqual(
+        damages.flatMap((one) => one.streams),
+        [`APP/${stream}`],
+      );
+    }
+  });
+
   for (const share of [0, 0.5, 1]) {
     it(`finds it missing or truncated, and accepts bytes after its end, with a share of ${share}`, async () => {
       for (const change of [missing, truncated, emptied, extended]) {
