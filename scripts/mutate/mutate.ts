@@ -1,8 +1,4 @@
-// npm run mutate: plants small bugs in the files of deciding-files.ts, one at a time, and counts how many the tests
-// without a server notice. It prints the bugs that survive, and fails if a file has less than 90 % killed.
-//   words         only the listed files with one of them in their path, or the path of any other source file
-//   --at-once 1   so many processes
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
@@ -13,32 +9,56 @@ import { decidingFiles } from "./deciding-files.ts";
 import { nearbyTests } from "./nearby-tests.ts";
 
 const leastPercent = 90;
+const usage = `Usage: npm run mutate -- [--at-once PROCESSES] [FILE[:FROM-TO]...]
+
+Plants small bugs, one at a time, and prints those that the tests without a
+server miss. Fails if they catch less than ${leastPercent} % in a file.
+
+FILE is a part of a path in scripts/mutate/deciding-files.ts, or the path of
+any other source file. FROM and TO are lines. Default: all listed files.`;
 
 const { values: flags, positionals: words } = parseArgs({
   allowPositionals: true,
-  options: { "at-once": { type: "string", default: String(availableParallelism()) } },
+  options: { "at-once": { type: "string", default: String(availableParallelism()) }, help: { type: "boolean" } },
 });
+if (flags.help) {
+  console.log(usage);
+  process.exit(0);
+}
 process.chdir(root);
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
 process.env.NODE_NO_WARNINGS = "1";
 
 const listed = Object.values(decidingFiles).flat();
-const filesOf = (word: string): readonly string[] =>
-  word.endsWith(".ts") && existsSync(word) ? [word] : listed.filter((file) => file.includes(word));
+const linesOf = (word: string): string => /:\d+-\d+$/.exec(word)?.[0] ?? "";
+function filesOf(word: string): readonly string[] {
+  const name = word.slice(0, word.length - linesOf(word).length);
+  return name.endsWith(".ts") && existsSync(name) ? [name] : listed.filter((file) => file.includes(name));
+}
 const unknown = words.find((word) => filesOf(word).length === 0);
 if (unknown) {
   console.error(`${unknown} is no source file, and matches none in scripts/mutate/deciding-files.ts`);
   process.exit(2);
 }
 const files = words.length > 0 ? [...new Set(words.flatMap(filesOf))] : listed;
+const moved = files.filter((file) => !existsSync(file));
+if (moved.length > 0) {
+  console.error(`${moved.join(" and ")} is listed in scripts/mutate/deciding-files.ts, but does not exist`);
+  process.exit(2);
+}
 const untested = files.filter((file) => nearbyTests(file).length === 0);
 if (untested.length > 0) {
   console.error(`no test without a server imports ${untested.join(" or ")}`);
   process.exit(1);
 }
 
+// Stryker leaves its copy of the project behind when it is interrupted.
+const scratch = join(".stryker-tmp", String(process.pid));
+process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
+
 const results = await new Stryker({
-  mutate: files,
+  mutate: words.length > 0 ? words.flatMap((word) => filesOf(word).map((file) => file + linesOf(word))) : files,
+  tempDirName: scratch,
   plugins: [join(root, "scripts", "mutate", "stryker-plugins.ts")],
   testRunner: "relight",
   ignorers: ["wording"],
@@ -49,7 +69,7 @@ const results = await new Stryker({
   timeoutMS: 30_000,
   timeoutFactor: 4,
   dryRunTimeoutMinutes: 30,
-  ignorePatterns: ["/dist", "/build"],
+  ignorePatterns: ["/dist", "/build", "/.stryker-tmp"],
   disableTypeChecks: false,
   reporters: [process.stdout.isTTY ? "progress" : "progress-append-only"],
   logLevel: "error" as StrykerOptions["logLevel"],

@@ -56,7 +56,7 @@ const atOnce = {
   others: Math.min(withServers, 4, availableParallelism() + 1),
 };
 const tier = flags.full ? "full" : flags.more ? "second" : "first";
-const isWholeTier = words.length === 0 && !flags.unit;
+const isWholeTier = words.length === 0;
 
 process.chdir(root);
 // With this cache, processes and worker threads do not strip the types again.
@@ -83,7 +83,7 @@ const times = new Map<string, number>();
 function recordTimes(): void {
   const slowest = [...times].sort(([, a], [, b]) => b - a);
   const lines = slowest.map(([path, seconds]) => `${seconds.toFixed(0).padStart(6)} s  ${path}`);
-  const file = join("build", `test-times-${tier}.txt`);
+  const file = join("build", `test-times-${flags.unit ? "unit" : tier}.txt`);
   mkdirSync("build", { recursive: true });
   writeFileSync(file, `${lines.join("\n")}\n`);
   console.log(`The slowest files, of those in ${file}:\n${lines.slice(0, 10).join("\n")}`);
