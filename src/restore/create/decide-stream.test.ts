@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { beforeEach, describe, it, mock } from "node:test";
+import { afterEach, beforeEach, describe, it, mock } from "node:test";
 import { SketchServer, sketchStream } from "../../../test/support/sketch-server.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { setAside, withCreationMark } from "../../jetstream/aside.ts";
@@ -58,6 +58,7 @@ async function assertDecisions(cases: Record<string, readonly [Scene, string]>):
 }
 
 beforeEach(() => void mock.method(systemClock, "sleep", async () => {}));
+afterEach(() => mock.reset());
 
 describe("a stream of a run without a journal", () => {
   const halfMade = { description: interimNames.description(id) };

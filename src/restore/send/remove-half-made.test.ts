@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { beforeEach, describe, it, mock } from "node:test";
+import { afterEach, beforeEach, describe, it, mock } from "node:test";
 import { SketchServer, sketchStream } from "../../../test/support/sketch-server.ts";
 import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { type ErrorCode, RelightError } from "../../errors.ts";
@@ -51,6 +51,7 @@ async function assertFates(
 }
 
 beforeEach(() => void mock.method(systemClock, "sleep", async () => {}));
+afterEach(() => mock.reset());
 
 describe("the stream that a failed restore deletes", () => {
   it("has nothing that the backup lacks", async () => {
