@@ -39,6 +39,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/backup/repository/decide-backup.ts",
     "src/backup/repository/decide-history.ts",
     "src/backup/loss/compare-states.ts",
+    "src/backup/loss/evicted.ts",
     "src/restore/losses/judge-loss.ts",
   ],
   "calling a stream safe": ["src/maintenance/overview/overview.ts", "src/maintenance/overview/target-alarms.ts"],
