@@ -31,6 +31,7 @@ describe("the values for the chart", () => {
       { password: "$SECRET_PASSWORD", creds: "creds" },
       { password: "$SECRET_PASSWORD_2", creds: "creds-2" },
     ]);
+    assert.match(valuesText("accounts:\n  - password: a\n  - Password: b\n"), /Password: \$SECRET_PASSWORD_2/);
     assert.match(values, /=creds=\/a\.creds .*=creds-2=\/b\.creds/);
   });
 

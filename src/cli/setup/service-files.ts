@@ -168,8 +168,8 @@ export function valuesText(configuration: string, directory = "."): string {
   // A key can stand in several sections, such as the password of each account.
   const uses = new Map<string, number>();
   const unusedName = (name: string): string => {
-    const count = (uses.get(name) ?? 0) + 1;
-    uses.set(name, count);
+    const count = (uses.get(plainly(name)) ?? 0) + 1;
+    uses.set(plainly(name), count);
     return count === 1 ? name : `${name}-${count}`;
   };
   const inPod = (key: unknown, value: unknown): unknown => {
