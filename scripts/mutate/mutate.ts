@@ -74,7 +74,12 @@ const results = await new Stryker({
   reporters: [process.stdout.isTTY ? "progress" : "progress-append-only"],
   logLevel: "error" as StrykerOptions["logLevel"],
   cleanTempDir: "always",
-}).runMutationTest();
+})
+  .runMutationTest()
+  .catch((error: Error) => {
+    console.error(`\n${error.message}\nAll tests must pass without a planted bug. Try them with: npm test -- --unit`);
+    process.exit(1);
+  });
 
 const isAlive = ({ status }: MutantResult): boolean => status === "Survived" || status === "NoCoverage";
 const oneLine = (code: string): string => code.replace(/\s+/g, " ").replace(/^(.{100}).+/, "$1 ...");
@@ -91,6 +96,10 @@ function originalOf({ fileName, location: { start, end } }: MutantResult): strin
 }
 
 const counted = results.filter(({ status }) => status !== "Ignored");
+if (counted.length === 0) {
+  console.error(`${words.join(" ")} has no code to mutate`);
+  process.exit(2);
+}
 const byFile = files.map((file) => ({
   file,
   mutants: counted.filter(({ fileName }) => relative(root, fileName) === file),
