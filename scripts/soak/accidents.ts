@@ -11,7 +11,7 @@ import type { PlayedRound } from "../../test/support/accidents/play-round.ts";
 import { playRounds, tellRound } from "../../test/support/accidents/play-rounds.ts";
 import { nameSetting } from "../../test/support/histories/history.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -40,11 +40,7 @@ const versions = values["server-version"]?.split(",");
 const rounds = [...new Set(numbers)].map((number) =>
   planRound(seed, number, { versions, servers, controllerMs, appends: values.append }),
 );
-const missing = await prepareServers([...new Set(rounds.map(({ setting }) => setting.version))], console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers([...new Set(rounds.map(({ setting }) => setting.version))]);
 buildIfStale();
 process.env.RELIGHT_IS_BUILT = "1";
 

@@ -13,7 +13,7 @@ import type { Played } from "../../test/support/histories/play-history.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -43,11 +43,7 @@ if ((values.part !== undefined && !part) || (part === "losses" && values.follow)
 }
 const options = { version: values["server-version"], servers };
 const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, options));
-const missing = await prepareServers([...new Set(histories.map(({ setting }) => setting.version))], console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers([...new Set(histories.map(({ setting }) => setting.version))]);
 buildIfStale();
 process.env.RELIGHT_IS_BUILT = "1";
 

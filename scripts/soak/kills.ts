@@ -10,8 +10,8 @@ import { type Job, type JobName, jobs } from "../../test/support/kills/jobs.ts";
 import { type JobChoices, type Kill, PreparedJob } from "../../test/support/kills/prepared-job.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { root } from "../project-root.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
 import { keepScratchInMemory } from "../test/test-scratch.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -66,11 +66,7 @@ const all = sizes.flatMap((size) =>
 );
 if (all.length === 0) refuse("no job has that source and that number of servers");
 
-const missing = await prepareServers(versions, console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers(versions);
 buildIfStale();
 keepScratchInMemory();
 process.env.RELIGHT_IS_BUILT = "1";

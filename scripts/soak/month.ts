@@ -7,7 +7,7 @@ import { inParallel } from "../../src/system/in-parallel.ts";
 import { nameSetting } from "../../test/support/histories/history.ts";
 import { playMonth } from "../../test/support/month/play-month.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -25,11 +25,7 @@ if (sizes.length === 0 || !Number.isSafeInteger(parallel) || parallel < 1) {
   process.exit(2);
 }
 const versions = values["server-version"].split(",");
-const missing = await prepareServers(versions, console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers(versions);
 buildIfStale();
 process.env.RELIGHT_IS_BUILT = "1";
 

@@ -11,9 +11,9 @@ import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { scratchDirectory } from "../../src/system/files/scratch-directory.ts";
 import { Transcript } from "../../test/support/three-servers/transcript.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
 import { type Phase, Scene } from "./move/scene.ts";
 import { type Way, ways } from "./move/ways.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -34,11 +34,7 @@ if (!wanted.every((name) => Object.hasOwn(ways, name)) || !(megabytes >= 1 && pu
   process.exit(2);
 }
 const versions = values["server-version"].split(",");
-const missing = await prepareServers(versions, console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers(versions);
 buildIfStale();
 
 const directory = values.transcripts ?? mkdtempSync(join(tmpdir(), "relight-transcripts-"));

@@ -13,7 +13,7 @@ import { failures } from "../../test/support/three-servers/failures.ts";
 import { type Outcome, playFailure } from "../../test/support/three-servers/play-failure.ts";
 import { Transcript } from "../../test/support/three-servers/transcript.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -34,11 +34,7 @@ const versions = values["server-version"].split(",");
 const chosen = failures.filter(({ name }) => wanted.includes(name));
 const rounds = chosen.flatMap((failure) => versions.map((version) => ({ failure, version })));
 const firstVersions = rounds.map(({ failure, version }) => failure.before?.(version).version ?? version);
-const missing = await prepareServers([...new Set([...versions, ...firstVersions])], console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers([...new Set([...versions, ...firstVersions])]);
 buildIfStale();
 process.env.RELIGHT_IS_BUILT = "1";
 // The client makes two errors in advance for each request, and their stack traces take much processor time.

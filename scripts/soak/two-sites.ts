@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { inParallel } from "../../src/system/in-parallel.ts";
 import { storyVersions, tellStory } from "../../test/support/two-sites/tell-story.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { prepareServers } from "../test/prepare-servers.ts";
+import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -23,11 +23,7 @@ if (!numbers.every((value) => Number.isSafeInteger(value) && value > 0)) {
   console.error("--count, --seed, --steps and --parallel take whole numbers");
   process.exit(2);
 }
-const missing = await prepareServers([...storyVersions], console.error);
-if (missing.length > 0) {
-  console.error(missing.join("\n"));
-  process.exit(1);
-}
+await requireServers([...storyVersions]);
 buildIfStale();
 process.env.RELIGHT_IS_BUILT = "1";
 
