@@ -6,7 +6,7 @@ const mostSteps = 3;
 
 const known = new Map<string, readonly string[]>();
 
-/** The tests without a server that count for a source file. Paths are relative to the project, which is the current directory. */
+/** The tests that `mutate` runs for a source file. Paths are relative to the project's root, where it has to be called. */
 export function nearbyTests(file: string): readonly string[] {
   const tests =
     known.get(file) ??

@@ -20,7 +20,7 @@ export async function drill(context: DrillContext, streams: readonly string[]): 
   return isGood;
 }
 
-/** A stream that is damaged, or of which nothing fits on the disk, must not block the drills of others. Its error is thrown last. */
+/** A damaged or oversized stream must not block the drills of other streams, so its error is thrown last. */
 export async function inPartsIfNeeded(
   streams: readonly string[],
   work: (some: readonly string[]) => Promise<void>,

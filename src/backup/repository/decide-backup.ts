@@ -126,7 +126,7 @@ function comparedAfter({ stored, checked, merged }: Reading, started: string): C
   return merged.differs ? overdue(compared) : compared;
 }
 
-/** A consumer that did not answer has an older state, and the sequences of a stream that was created again say nothing. */
+/** The value of `consumersAfter`. It is unknown if a consumer did not answer, or the stream was created again meanwhile. */
 function sequenceOfConsumers({ beforeConsumers, consumers, missing }: FirstLook, info: StreamInfo): number | undefined {
   const isKnown = consumers.length > 0 && missing.length === 0 && beforeConsumers.created === info.created;
   return isKnown ? Math.min(beforeConsumers.state.last_seq, info.state.last_seq) : undefined;

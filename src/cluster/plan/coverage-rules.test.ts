@@ -189,7 +189,12 @@ describe("the consumers in a backup", () => {
 
 describe("the restore of a lost stream", () => {
   const lostIn = (view: View, changes: Partial<LostStream> = {}): LostStream => ({
-    ...{ account: "APP", name: "ONE", key: "APP/ONE", why: "", blockers: [], stub: true },
+    account: "APP",
+    name: "ONE",
+    key: "APP/ONE",
+    why: "",
+    blockers: [],
+    stub: true,
     health: view.streamsByKey.get("APP/ONE") ?? null,
     ...changes,
   });

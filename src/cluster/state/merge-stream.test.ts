@@ -73,7 +73,12 @@ describe("a stream's entry in the ledger", () => {
     assert.deepEqual(JSON.parse(JSON.stringify(merged({ streams: [silent] }).streams)), [
       {
         ...remembered("S", [], { created: null, replicas: null, storage: null, counters: null, countersAt: null }),
-        ...{ seenAt: at, createdToo: [], goneOnRequestAt: null, anew: null, restoredFrom: [], owed: null },
+        seenAt: at,
+        createdToo: [],
+        goneOnRequestAt: null,
+        anew: null,
+        restoredFrom: [],
+        owed: null,
       },
     ]);
   });

@@ -145,7 +145,7 @@ export async function restoreAccount(
   };
 }
 
-/** Whoever asks for all that the account had must hear of the lost streams that no backup has. One shard tells it. */
+/** A restore of all streams reports the lost streams that have no backup. With shards, only the first shard does. */
 async function unsavedReports(
   { api }: Session,
   repository: Repository,
