@@ -48,6 +48,14 @@ export interface StatusJson {
     /** The servers whose replicas are damaged. */
     readonly damaged: readonly string[];
   }[];
+  /** Only where the agent copies to further repositories. */
+  readonly copies?: readonly {
+    readonly name: string;
+    readonly repository: string;
+    readonly state: PageState;
+    /** When the newest backup in it was made; RFC 3339; null: it has none. */
+    readonly backed_up_at: string | null;
+  }[];
   /** Only where the agents are shards. */
   readonly shards?: readonly {
     /** "2/4" */
@@ -70,6 +78,7 @@ export function statusJson({
   alarms,
   streams,
   shards,
+  copies,
   replicas = [],
 }: Status): StatusJson {
   return {
@@ -77,6 +86,14 @@ export function statusJson({
     at,
     repository,
     headline,
+    ...(copies.length > 0 && {
+      copies: copies.map(({ name, place, state, newestAt }) => ({
+        name,
+        repository: place,
+        state,
+        backed_up_at: newestAt,
+      })),
+    }),
     alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since, incident }) => {
       return { id, kind, state, account, stream, text, cure, since, incident };
     }),

@@ -138,7 +138,7 @@ const mostShown = 10;
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
 
-function printStatus({ at, headline, shards, alarms, replicas = [] }: Status): void {
+function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: Status): void {
   const problems = [...Map.groupBy(alarms, ({ id, incident = id }) => incident).values()].flatMap((group) =>
     group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
   );
@@ -158,6 +158,7 @@ function printStatus({ at, headline, shards, alarms, replicas = [] }: Status): v
   printText(`${first}\n`);
   if (worst) printText(`  ${details(worst)}`);
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
+  for (const { text } of copies) printText(`${text}\n`);
   const notChecked = notCheckedText(replicas);
   if (notChecked) printText(`${notChecked}\n`);
   for (const one of others.slice(0, mostShown))

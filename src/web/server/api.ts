@@ -58,6 +58,19 @@ export interface OverviewDocument extends SessionDocument {
   readonly streams: readonly StreamRow[];
   /** Empty unless the agents are shards. */
   readonly shards: readonly ShardRow[];
+  readonly copies: readonly CopyRow[];
+}
+
+/** A further repository that the agent copies to. */
+export interface CopyRow {
+  readonly name: string;
+  /** Its address. */
+  readonly place: string;
+  readonly state: PageState;
+  /** When its newest backup was made; null: it has none. */
+  readonly newestAt: string | null;
+  /** Its address and age, as a sentence. */
+  readonly text: string;
 }
 
 export interface ShardRow {

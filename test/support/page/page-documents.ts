@@ -84,6 +84,15 @@ export function overviewDocument(streams: readonly StreamRow[], own: Partial<Ove
     state: "safe",
     alarms: [],
     shards: [],
+    copies: [
+      {
+        name: "offsite",
+        place: "s3://backups-dr/nats",
+        state: "safe",
+        newestAt: ago(3 * hour),
+        text: "The newest backup in the copy s3://backups-dr/nats is 3 hours old.",
+      },
+    ],
     headline: [
       `${streams.length} streams are safe.`,
       "If everything were lost now, 4 minutes of messages would be gone, and you would be back in about 6 minutes (proven yesterday).",
@@ -175,7 +184,7 @@ export function streamDocument(row: StreamRow): StreamDocument {
         kind: "purge",
         text: "30,871 messages fewer than at the backup before",
       },
-      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages came back, of 46,002 in all" },
+      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages came back, and the stream then had 46,002" },
       { at: ago(day), kind: "drill", text: "everything came back" },
     ],
   };

@@ -135,7 +135,7 @@ describe("a restore on the page", () => {
     const undo = await page.post<RestorePlanDocument>("/api/undo/plan", stream);
     assert.match(undo.steps.join(" "), /^30 messages come back \(sequences 1 to 30\)\. 12 /);
     assert.equal(undo.command, `relight undo '$G/ORDERS' -r ${story.store.address}`);
-    assert.match(await carryOut(undo), /30 messages are back, of 42 .* held snapshot/);
+    assert.match(await carryOut(undo), /30 messages are back\. The stream now has 42\..* held snapshot/);
     assert.equal(await alarms(), 0);
     const { events } = await page.get<StreamDocument>("/api/streams/%24G/ORDERS");
     assert.match(events.find(({ kind }) => kind === "restored")?.text ?? "", /^30 messages came back/);

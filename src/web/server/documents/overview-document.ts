@@ -15,6 +15,7 @@ import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
 import { dayMs } from "../../../time/duration.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
+import { copyRows } from "./copy-rows.ts";
 import { headline, retiredHeadline } from "./headline.ts";
 import { shardRows } from "./shard-rows.ts";
 
@@ -140,6 +141,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     verifiedAt,
     streams,
     shards,
+    copies: copyRows(facts, alarms, now),
     trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
     headline: retired
       ? retiredHeadline(retired)

@@ -31,8 +31,17 @@ it("makes one problem of the alarms that have one cause", () => {
 it("puts a repository that cannot be read first, with the alarms that it causes", () => {
   const problems = problemsOf(alarms, { code: "FILE_SYSTEM", message: full.text, hint: full.hint });
   assert.deepEqual(
-    problems.map(({ title, details }) => `${title} ${details.length}`),
-    ["The repository cannot be read. 2", "B has no recent backup. 1"],
+    problems.map(({ title, details, folded }) => `${title} ${details.length} ${folded.length}`),
+    ["The repository cannot be read. 0 2", "B has no recent backup. 1 0"],
+  );
+});
+
+it("says first that a stream is gone, whatever it has lost before", () => {
+  const lost = (id: string, text: string): AlarmRow => ({ ...late("A", "09:00"), id, kind: "history", text });
+  const [problem] = problemsOf([lost("loss 1", "purged"), lost("loss 2", "purged again"), lost("vanished 3", "gone")]);
+  assert.deepEqual(
+    [problem?.title, problem?.details, problem?.folded],
+    ["A was deleted.", ["gone"], ["purged", "purged again"]],
   );
 });
 

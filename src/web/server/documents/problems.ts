@@ -11,8 +11,10 @@ export interface Problem {
   /** "repository": it cannot be read. Otherwise the kind of the worst alarm. */
   readonly kind: AlarmKind | "repository";
   readonly title: string;
-  /** What each alarm says, without the cause. */
+  /** What the alarms say, without the cause. Only a few, so that the advice fits on a phone's screen. */
   readonly details: readonly string[];
+  /** What the other alarms say. */
+  readonly folded: readonly string[];
   readonly cause: string | undefined;
   readonly hint: string;
   /** When the first alarm began. */
@@ -58,15 +60,19 @@ const longestName = 32;
 
 type Named = Pick<AlarmRow, "id" | "kind" | "account" | "accountName" | "stream">;
 
+const streamOf = ({ account, stream }: Named): string => `${account}/${stream}`;
+const isGone = ({ id }: Named): boolean => id.startsWith("vanished ");
+
 /** One short sentence about the first alarm and the others of its kind. It has no text of an error. Pure. */
 export function titleOf(worst: Named, alarms: readonly Named[]): string {
   const same = alarms.filter(({ kind }) => kind === worst.kind);
-  const count = new Set(same.map(({ account, stream }) => `${account}/${stream}`)).size;
+  const count = new Set(same.map(streamOf)).size;
   const name = worst.stream ?? "";
   const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
   if (same.every(({ id }) => /^unfinished .* blocked$/s.test(id))) return `A restore of ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("unfinished "))) return `An undo or merge of ${who} has not ended.`;
-  if (same.every(({ id }) => id.startsWith("vanished "))) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
+  // That a stream is gone says more than its earlier losses.
+  if (new Set(same.filter(isGone).map(streamOf)).size === count) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
   if (same.every(({ id }) => id.startsWith("tail "))) return `The history of ${who} is not restored yet.`;
   if (same.every(({ id }) => id.startsWith("damaged-replica "))) return `A replica of ${who} is damaged.`;
   if (worst.id.startsWith("cluster disk ")) return "The cluster has lost messages.";
@@ -98,7 +104,8 @@ export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument 
     kind: "repository",
     title: unreadableTitle,
     about: undefined,
-    details: caused?.details ?? [],
+    details: [],
+    folded: caused ? [...caused.details, ...caused.folded] : [],
     cause: trouble.message,
     hint: trouble.hint,
     since: undefined,
@@ -116,8 +123,12 @@ const detailOf = ({ text, cause }: AlarmRow): string =>
 function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Problem {
   const { state, kind, cause, cure: hint, account, stream } = worst;
   const isOne = group.every((one) => one.account === account && one.stream === stream);
-  const streams = new Set(group.map((one) => `${one.account}/${one.stream}`)).size;
+  const streams = new Set(group.map(streamOf)).size;
   const incident = worst.incident && !isOne ? { id: worst.incident, streams } : undefined;
+  const goneFirst = group.toSorted((a, b) => Number(isGone(b)) - Number(isGone(a)));
+  const details = incident ? [incidentText(group)] : [...new Set(goneFirst.map(detailOf))];
+  // A fold takes as much room as one detail.
+  const shown = details.length > 2 ? 1 : 2;
   return {
     id,
     incident,
@@ -127,7 +138,8 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
     cause,
     hint,
     title: titleOf(worst, group),
-    details: incident ? [incidentText(group)] : [...new Set(group.map(detailOf))],
+    details: details.slice(0, shown),
+    folded: details.slice(shown),
     since: group.map(({ since }) => since).sort()[0],
     about: isOne && account !== null && stream !== null ? { account, stream } : undefined,
   };

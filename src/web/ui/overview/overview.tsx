@@ -9,7 +9,7 @@ import { ShardTable } from "./shard-table.tsx";
 import { StreamTable } from "./stream-table.tsx";
 
 export function Overview({ overview }: { readonly overview: OverviewDocument }) {
-  const { headline, state, repository, at, verifiedAt, alarms, streams, shards, trouble } = overview;
+  const { headline, state, repository, at, verifiedAt, alarms, streams, shards, copies, trouble } = overview;
   const [first, ...more] = headline;
   const [worst, ...others] = problemsOf(alarms, trouble);
   const job = place.value.query.get("job");
@@ -31,6 +31,11 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
             </>
           )}
         </p>
+        {copies.map((copy) => (
+          <p class="soft" key={copy.name}>
+            <Mark state={copy.state} /> {copy.text}
+          </p>
+        ))}
       </div>
       {job && <JobProgress id={job} />}
       {others.length > 0 && (

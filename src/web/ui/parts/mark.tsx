@@ -2,6 +2,7 @@ import type { PageState } from "../../server/api.ts";
 import type { Trouble } from "../server.ts";
 import { fullTimeText, sentence, timeText } from "../texts.ts";
 import { Advice } from "./advice.tsx";
+import { Prose } from "./prose.tsx";
 
 const shapes: Readonly<Record<PageState, string>> = {
   safe: "M8 4.5a3.5 3.5 0 1 0 0 7a3.5 3.5 0 0 0 0-7z",
@@ -57,7 +58,9 @@ export function Pending({
         {trouble.code === undefined ? "Relight does not answer." : title}
       </h1>
       <div class="problem">
-        <p class="cause">{sentence(trouble.message)}</p>
+        <p class="cause">
+          <Prose text={sentence(trouble.message)} />
+        </p>
         <Advice hint={trouble.hint} />
       </div>
     </div>
@@ -70,7 +73,9 @@ export function TroubleNote({ trouble }: { readonly trouble: Pick<Trouble, "mess
     <div role="alert">
       {trouble && (
         <div class="note wrong">
-          <strong>{sentence(trouble.message)}</strong>
+          <strong>
+            <Prose text={sentence(trouble.message)} />
+          </strong>
           <Advice hint={trouble.hint} />
         </div>
       )}

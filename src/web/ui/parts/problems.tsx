@@ -5,6 +5,7 @@ import { sentence } from "../texts.ts";
 import { Advice } from "./advice.tsx";
 import { LossActions } from "./loss-actions.tsx";
 import { Mark, Time } from "./mark.tsx";
+import { Prose } from "./prose.tsx";
 
 /** More of them push the streams out of sight. */
 const shownAtFirst = 4;
@@ -35,18 +36,25 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
   );
 }
 
-/** What happened, why, and what to do. Only one detail comes first, so that the advice fits on a phone's screen. */
+/** What happened, why, and what to do. */
 export function ProblemDetails({ problem }: { readonly problem: Problem }) {
-  const { kind, details, cause, hint, since, about } = problem;
-  const [first, ...more] = details;
+  const { kind, details, folded, cause, hint, since, about } = problem;
   const path = about && ["streams", about.account, about.stream];
   const isOnStream = place.value.path[0] === "streams";
   return (
     <div class="problem">
-      {first && kind !== "repository" && <p>{sentence(first)}</p>}
-      {cause && <p class="cause">Cause: {sentence(cause, { isContinued: true })}</p>}
+      {details.map((text) => (
+        <p key={text}>
+          <Prose text={sentence(text)} />
+        </p>
+      ))}
+      {cause && (
+        <p class="cause">
+          Cause: <Prose text={sentence(cause, { isContinued: true })} />
+        </p>
+      )}
       {kind === "history" && (path || problem.incident) ? <LossActions problem={problem} /> : <Advice hint={hint} />}
-      <More details={kind === "repository" ? details : more} />
+      <More details={folded} />
       <p class="soft">
         {since && (
           <>
@@ -67,7 +75,9 @@ function More({ details }: { readonly details: readonly string[] }) {
         {details.length === 1 ? "1 more alarm belongs" : `${details.length} more alarms belong`} to this
       </summary>
       {details.map((text) => (
-        <p key={text}>{sentence(text)}</p>
+        <p key={text}>
+          <Prose text={sentence(text)} />
+        </p>
       ))}
     </details>
   );
