@@ -49,7 +49,7 @@ describe("relight undo", () => {
     const asked = await run("undo", "ORDERS", ...flags);
     assert.match(
       asked.stdout,
-      /30 messages come back \(sequences 1 to 30\)\.\n {2}4 newer ones stay[\s\S]*errors for about/,
+      /30 messages come back \(sequences 1 to 30\)\.\n {2}4 newer messages stay[\s\S]*errors for about/,
     );
     assert.deepEqual([asked.code, await scene.texts()], [2, texts.slice(30)]);
     const json = checkedJson(story.server.directory, () => "undo");

@@ -91,7 +91,7 @@ describe("the guide", { concurrency: true }, () => {
 
     await purgeStream(nc, "ORDERS");
     await publishOne(nc, { subject: (await session.api.streamInfo("ORDERS")).config.subjects?.[0] ?? "" });
-    assert.match(await follow("purge", "Read the plan"), /64 messages come back.*1 newer one stays/s);
+    assert.match(await follow("purge", "Read the plan"), /64 messages come back.*1 newer message stays/s);
     await follow("purge", "Undo it");
     const orders = await readStream(nc, "ORDERS");
     assert.equal(orders.messages.length, 65);

@@ -313,7 +313,7 @@ describe("the surroundings of an undo", () => {
     await sleep(4_000);
     waiting.unsubscribe();
     const said = await undoing;
-    assert.match(said, /20 messages are back, of 21 in all/);
+    assert.match(said, /20 messages are back\. The stream now has 21\./);
     assert.doesNotMatch(said, /WRONG/);
   });
 

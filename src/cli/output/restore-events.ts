@@ -135,7 +135,7 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
     case "blocking":
       return "publishers get errors from now on";
     case "opened":
-      return "the stream has its subjects back";
+      return "the stream takes messages again";
     case "putting-back":
     case "put-back":
       return "the restore failed; restoring the safety backup";

@@ -13,7 +13,7 @@ export function restoreText(record: RestoreRecord): string {
   const what = {
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,
-    merge: `${countText(returned, noun)} came back, of ${groupDigits(after.messages)} in all`,
+    merge: `${countText(returned, noun)} came back, and the stream then had ${groupDigits(after.messages)}`,
     append: `${countText(returned, noun)} appended`,
     keys: `${countText(returned, noun)} written back`,
   }[action];

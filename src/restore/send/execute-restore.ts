@@ -214,7 +214,7 @@ export async function replicaNotes(
 
 /** After a swap, a follower sometimes begins to copy 5 s late, while the server calls it current. Pure. */
 export function restartNotes({ config: { num_replicas = 1 } }: StreamInfo): readonly string[] {
-  const why = "a replica may still be copying. First compare them with relight cluster verify";
+  const why = "a replica may still be copying. First compare the replicas with relight cluster verify";
   return num_replicas > 1 ? [`do not restart servers or change leaders yet: ${why}`] : [];
 }
 

@@ -23,7 +23,7 @@ const reasons: Readonly<Record<GoBackReason, string>> = {
 export const reasonLines = (because: string | undefined): string[] =>
   Object.entries(reasons).flatMap(([reason, text]) => (reason === because ? `The reason: ${text}.` : []));
 
-const orderOffer = `With ${Flag.keepOrder} they come in order, and finished ones are delivered again.`;
+const orderOffer = `To deliver in order, use ${Flag.keepOrder}. Acknowledged messages are then delivered again.`;
 
 const repeatsOf = ({ goesBack }: MergedConsumer): number => goesBack?.repeats ?? 0;
 /** The repeats that nobody can know of: a backup does not show what was acknowledged after it. */

@@ -96,12 +96,12 @@ export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly strin
 ];
 
 const appendLines = [
-  "They are published after the newer ones, with new sequences and times.",
+  "The old messages are published after the newer ones, with new sequences and times.",
   "Every consumer and every subscriber of their subjects gets them.",
   "Nothing is deleted, and nobody is blocked.",
 ];
 
-const offer = `With ${Flag.append}, they are published at the end, and nothing is deleted.`;
+const offer = `To avoid this pause, use ${Flag.append}. The old messages are then published at the end of the stream, and nothing is deleted.`;
 
 const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
   "The stream and its consumers are deleted and built again.",
@@ -148,14 +148,16 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   // A killed run may have brought the messages back already.
   const result =
     messages > 0
-      ? `: ${back}${info.state.messages >= messages ? `, of ${groupDigits(info.state.messages)} in all` : ""}`
+      ? `: ${back}${info.state.messages > messages ? `. The stream now has ${groupDigits(info.state.messages)}` : ""}`
       : ` has ${countText(info.state.messages, "message")}`;
   const moves = (merge.moved?.moves ?? []).map((move) => `${moveText(move, true)}.`);
   const head = (merge.moved?.isAlone && moves.shift()) || `Stream "${plan.stream}"${result}.`;
   return block(`Done in ${formatSeconds(seconds)}. ${head}`, [
     ...moves,
     ...takenLines(merge),
-    ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : staying),
+    ...(isAppend
+      ? ["The old messages are at the end of the stream. Nothing was deleted, and nobody was blocked."]
+      : staying),
     // Workers go on after the plan, so the swap may have had to choose another way.
     ...(isPlanShown ? orderResultLines(merge.consumers) : [...leftOutLines(merge), ...consumerLines(merge.consumers)]),
     ...(refusedSeconds === undefined || isAppend
@@ -180,7 +182,7 @@ function stayingLines({ expected }: RestorePlan, { staying, renumbered, returnin
   if (staying === 0) return [];
   // After a purge of some subjects, they lie between the old ones.
   const areNewer = expected.lastSequence - staying >= returning.lastSequence;
-  const stay = `${groupDigits(staying)} ${areNewer ? "newer" : "other"} ${staying === 1 ? "one" : "ones"} ${verb(staying, "stay")}`;
+  const stay = `${groupDigits(staying)} ${areNewer ? "newer" : "other"} ${staying === 1 ? "message" : "messages"} ${verb(staying, "stay")}`;
   if (!renumbered) return [`${stay}.`];
   const { messages, by } = renumbered;
   const who = messages === staying ? `${stay}, and` : `${stay}. ${groupDigits(messages)} of them`;
