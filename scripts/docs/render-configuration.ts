@@ -7,7 +7,7 @@ export const renderConfiguration = (): string =>
   page(
     "The keys of the agent's file",
     "src/agent/configuration/keys.ts",
-    "This prints a file with all keys. [The agent](agent.md#the-file) says how to write them.",
+    "This prints a file with all keys. [The agent](agent.md#change-a-setting) says how to write them.",
     "```sh\nrelight agent example\n```",
     ...sectionsOf(keys, []),
   );

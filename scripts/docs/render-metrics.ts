@@ -15,8 +15,8 @@ export function renderMetrics(): string {
     "Metrics",
     "src/agent/http/metrics.ts",
     "```sh\ncurl -s localhost:8420/metrics | grep ^relight_stream_loss_seconds\n```",
-    "[The agent](agent.md#heartbeat-and-metrics) serves these at `/metrics`, beside the usual ones of a Node process.\n" +
-      "There are [alert rules and a dashboard](deploying.md#prometheus-and-grafana) for them.",
+    "[The agent](agent.md) serves these at `/metrics`, beside the usual ones of a Node process.\n" +
+      "There are [alert rules and a dashboard](agent.md#monitor-the-agent) for them.",
     table(["metric", "type", "labels", "meaning"], rows),
   );
 }
