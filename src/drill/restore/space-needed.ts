@@ -28,8 +28,8 @@ const mostSubjectBytes = 128;
 const blockBytes = 8 * 1024 * 1024;
 
 /**
- * The most disk space that a drill of these streams takes, if `atOnce` of them are restored at a time. docs/drills.md has
- * the measurements. Pure.
+ * The most disk space that a drill of these streams takes, if `atOnce` of them are restored at a time. The measurements
+ * are in docs/design/drills.md. Pure.
  */
 export function spaceNeeded(streams: readonly PlannedStream[], version: ServerVersion, atOnce = 1): number {
   const spaces = streams.map((stream) => spaceOf(stream, version));

@@ -4,7 +4,7 @@ import { type ErrorCode, RelightError } from "../../errors.ts";
 import { fileSystemFailure } from "./file-system-error.ts";
 import { requirePath } from "./require-path.ts";
 
-/** The most MiB in each kind of file that people write or name. docs/limits.md states them. */
+/** The most MiB in each kind of file that people write or name. docs/design/agent.md states them. */
 const largest = {
   "a configuration": 1,
   "a context": 1,
