@@ -189,7 +189,14 @@ describe("the guide", { concurrency: true }, () => {
       /AUDIT is only on n2.*under the same name.*\n +relight cluster apply --if-exists merge --yes\n/s,
     );
     await rename(n2.storeDirectory, `${n2.storeDirectory}.aside`);
-    await n2.launch();
+    // Within a minute of the undo, 2.15 can crash once while it replays that restore. A service manager starts it again.
+    await eventually(async () => {
+      if (!n2.running) await n2.launch();
+      const question = JSON.stringify({ server_name: "n2" });
+      const answer = await (await site.connect("SYS")).request("$SYS.REQ.SERVER.PING.JSZ", question);
+      const { data } = answer.json<{ data: { messages: number } }>();
+      assert.equal(data.messages, orders.length);
+    }, 500);
     assert.match(
       await follow("lost-server", "Recover"),
       /works again.*Back:\n {2}SHOP\/AUDIT: 11 messages.*Only in a backup: nothing.*In no backup:\n {2}SHOP\/AUDIT: anything/s,
