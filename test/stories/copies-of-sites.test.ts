@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Repository } from "../../src/repository/repository.ts";
@@ -10,6 +11,23 @@ import { failOver, later, named, real } from "../support/two-sites/fail-over.ts"
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
 
 describe("a copy of a site", () => {
+  it("names the other sites that the agent's file leaves out, and the holds, which stay in the source", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const [east, west] = [await local.place("east"), await local.place("west")];
+    await Promise.all([write(east.url, real), write(west.url, later)]);
+    await local.backUp(east, named);
+    await local.backUp(west, "--site staging");
+    await local.ends(0, undefined, "hold latest --site prod");
+    const file = join(local.directory, "relight.yaml");
+    await writeFile(file, `server: ${east.url}\nrepository: ${local.address}\n`);
+    const copy = `copy --to ${offsite.address}`;
+    const said = await local.ends(0, undefined, `${copy} --agent-config ${file}`);
+    assert.match(said, /holds are not copied.*repeat the command with --site staging/s);
+    assert.doesNotMatch(await local.ends(0, undefined, `${copy} --site staging`), /holds|repeat/);
+    assert.deepEqual(await offsite.stored("staging"), later);
+  });
+
   it("ST-17: an old host cannot copy over a site that has moved on in the target", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();

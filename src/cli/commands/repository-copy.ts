@@ -10,6 +10,7 @@ import { snapshotName } from "../options/moments.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
+import { siteNameOf } from "../options/site-choice.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
 import { printJson, printSummary, printText, warnOnce } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
@@ -48,7 +49,8 @@ export function registerCopy(parent: Command): void {
     return performCommand(command, {
       call: async ({ signal, onEvent, showProgress }) => {
         const { copySite, otherNameText } = await import("../../maintenance/copy/copy-sites.ts");
-        const [{ sites }, target] = [await openSites(flags), await openTarget(flags)];
+        const { holdsText, otherSitesText } = await import("../../maintenance/copy/not-copied.ts");
+        const [{ whole, sites }, target] = [await openSites(flags), await openTarget(flags)];
         if (target.config.encryption === "none" && sites[0]?.config.encryption !== "none")
           warnOnce(`${target.store.address} is not encrypted, so the copies are stored in clear`);
         const progress = showProgress();
@@ -65,7 +67,13 @@ export function registerCopy(parent: Command): void {
         for (const [at, source] of sites.entries()) {
           const text = otherNameText(source, copies[at]?.target ?? source);
           if (text) warnOnce(text);
+          const holds = await holdsText(source, copies[at]?.results ?? []);
+          if (holds) warnOnce(holds);
         }
+        // Somebody who moves a repository deletes the source next.
+        const others =
+          snapshots.length === 0 && siteNameOf(flags) === undefined && (await otherSitesText(whole, sites));
+        if (others) warnOnce(others);
         const there = copies.reduce((sum, copy) => sum + copy.there, 0);
         const leftOut = copies.reduce((sum, copy) => sum + copy.leftOut, 0);
         return { results: copies.flatMap(({ results }) => results), there, leftOut, address: target.store.address };

@@ -1,0 +1,25 @@
+import { Flag } from "../../hints/flag.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { heldSnapshots } from "../../repository/retention/holds.ts";
+import { sitesWithBackups } from "../../repository/sites/pick-sites.ts";
+import { nameList, shortNameList } from "../../text/text.ts";
+import type { CopiedSnapshot } from "./copy-snapshots.ts";
+
+/** Names the sites that a copy of the sites in `copied` has left out. Undefined: none. */
+export async function otherSitesText(whole: Repository, copied: readonly Repository[]): Promise<string | undefined> {
+  const others = (await sitesWithBackups(whole))
+    .filter(({ number, ended }) => ended !== "removed" && !copied.some(({ site }) => site?.number === number))
+    .map(({ name }) => name);
+  if (others.length === 0) return undefined;
+  const flags = nameList(others.map((name) => `${Flag.site} ${name}`));
+  return `this copies only the site of the agent's file. To copy the rest of the repository, repeat the command with ${flags}`;
+}
+
+/** Names the copied snapshots that are held in the source. A hold stays there, so that its release there is enough. */
+export async function holdsText(source: Repository, results: readonly CopiedSnapshot[]): Promise<string | undefined> {
+  if (results.length === 0) return undefined;
+  const held = await heldSnapshots(source);
+  const ids = results.map(({ id }) => id).filter((id) => held.has(id));
+  if (ids.length === 0) return undefined;
+  return `holds are not copied, so retention in the copy may delete ${shortNameList(ids)}. To prevent that, run relight hold there too`;
+}
