@@ -16,7 +16,7 @@ export async function tryDrills(
   const [version] = /^\d+\.\d+/.exec(runs?.findLast(({ server }) => server)?.server ?? "") ?? [];
   const found =
     (await findServer({ version, sources: [] }).catch(ignoring("SERVER_NOT_FOUND"))) ?? (await findBundledServer());
-  if (found) return [{ what: "drills", text: `nats-server ${found.version} is at hand`, error: undefined }];
+  if (found) return [{ what: "drills", text: `nats-server ${found.version} is available`, error: undefined }];
   return [
     {
       what: "drills",

@@ -79,7 +79,11 @@ export function registerForget(parent: Command): void {
           const bySite = Map.groupBy(snapshots, (one) => one.site);
           for (const [index, [site, own]] of [...bySite].entries()) {
             if (site !== undefined && bySite.size > 1) printSiteHeading(site, index);
-            const rows = own.map(({ id, kept, reasons }) => [id, kept ? "kept" : "forgotten", reasons.join(", ")]);
+            const rows = own.map(({ id, kept, reasons }) => [
+              id,
+              kept ? "kept" : flags.dryRun ? "would be forgotten" : "forgotten",
+              reasons.join(", "),
+            ]);
             printText(renderTable(["Snapshot", "", "Why"], rows));
           }
           if (flags.dryRun) printText("Nothing was changed.\n");

@@ -13,6 +13,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { setAside, withCreationMark } from "../../jetstream/aside.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { clockOf } from "../../system/context.ts";
+import { groupDigits } from "../../text/text.ts";
 import { limitsFor } from "./account-limits.ts";
 import { raisedLimits } from "./choices.ts";
 import { unpackedBytes } from "./choose-route.ts";
@@ -249,7 +250,7 @@ function estimate(basis: RestoreBasis): Content {
 
 /** One of a plan's `changes`. Pure. */
 export const leftOutText = (count: number, all: number): string =>
-  `${count} of ${all} messages are left out, as requested`;
+  `${groupDigits(count)} of ${groupDigits(all)} messages are left out, as requested`;
 
 function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
   if (!edit) return [];
