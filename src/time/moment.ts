@@ -16,8 +16,8 @@ export interface Moment {
 export const momentExamples = '"10m ago", 2h, 14:02, "yesterday 14:00", now or 2026-12-18T03:10:00Z';
 
 /**
- * The one parser of times; docs/browsing.md lists what it takes. Returns undefined for other text. `local` is the zone
- * of a time that names none.
+ * The one parser of times; docs/browsing.md and docs/design/repository.md list what it takes. Returns undefined for
+ * other text. `local` is the zone of a time that names none.
  */
 export function readMoment(typed: string, now = new Date(), local = localZone): Moment | undefined {
   if (typed.length > 100) return undefined;
