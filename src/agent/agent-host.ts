@@ -5,6 +5,7 @@ import type { Failure } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
+import type { RenewedCertificate } from "./listen.ts";
 import type { RepositoryView } from "./repository-view.ts";
 
 /** What the agent needs of the command line. */
@@ -32,7 +33,7 @@ export interface PreparedPage {
   /** Where people find it, if the agent listens on this port. */
   readonly address: (port: number) => string;
   /** Undefined: the agent speaks plain HTTP. */
-  readonly tls: { readonly cert: string; readonly key: string } | undefined;
+  readonly tls: RenewedCertificate | undefined;
   /** The caller disposes the page. `repository` and `view` must stay usable until then. */
   readonly open: (repository: Repository, view: RepositoryView, agent: PageAgent) => AgentPage;
   /** A page that shows only why the repository cannot be opened. The caller disposes it. */
@@ -41,8 +42,8 @@ export interface PreparedPage {
 
 /** What the page can ask of the agent that serves it. */
 export interface PageAgent {
-  /** Writes a warning to the agent's log. */
-  readonly log: (text: string) => void;
+  /** Writes to the agent's log. Default: a warning. */
+  readonly log: (text: string, kind?: "warning" | "reloaded") => void;
   /** Undefined while an agent without shards stands by. */
   readonly work: () => AgentWork | undefined;
 }

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer, type RequestListener } from "node:http";
+import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { type AddressInfo, isIP } from "node:net";
 import { RelightError } from "../errors.ts";
@@ -25,16 +25,29 @@ export interface Listening extends AsyncDisposable {
   readonly port: number;
 }
 
+/** Both are PEM. */
+export interface Certificate {
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** A certificate that may be replaced while it is served. */
+export interface RenewedCertificate {
+  readonly current: Certificate;
+  /** Returns a function that removes the listener. */
+  onChange(listener: () => void): () => void;
+}
+
 export interface ListenOptions extends ListenAddress {
   /** Undefined: without TLS. */
-  readonly tls: { readonly cert: string; readonly key: string } | undefined;
+  readonly tls: RenewedCertificate | undefined;
   /** How to choose another port. */
   readonly hint: string;
 }
 
 /** Serves HTTP until it is disposed of. Throws USAGE where the port is taken. */
 export async function listen(answer: RequestListener, { host, port, tls, hint }: ListenOptions): Promise<Listening> {
-  const server = tls ? createSecureServer({ cert: tls.cert, key: tls.key }, answer) : createServer(answer);
+  const server = tls ? secureServer(tls, answer) : createServer(answer);
   try {
     await once(server.listen(port, host), "listening");
   } catch (error) {
@@ -47,4 +60,11 @@ export async function listen(answer: RequestListener, { host, port, tls, hint }:
       await once(server.close(), "close");
     },
   };
+}
+
+function secureServer(tls: RenewedCertificate, answer: RequestListener): Server {
+  const pair = (): Certificate => ({ cert: tls.current.cert, key: tls.current.key });
+  const server = createSecureServer(pair(), answer);
+  const stopRenewing = tls.onChange(() => server.setSecureContext(pair()));
+  return server.once("close", stopRenewing);
 }

@@ -135,7 +135,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     isPaused: () => scheduler?.isPaused === true,
   });
   await using page = prepared.open(unleased, view, {
-    log: (text) => report("warning", text),
+    log: (text, kind = "warning") => report(kind, text),
     work: () => (shard ? workOfShards(unleased, view, settings.backup) : scheduler),
   });
   const listen = { ...settings.listen, port: usedPort ?? settings.listen.port };

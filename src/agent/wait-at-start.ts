@@ -30,7 +30,7 @@ export async function waitAtStart(context: AgentContext, store: Store, start: St
   let fault: RelightError = first.value;
   using waiting = page.openWaiting(
     () => fault,
-    (text) => report("warning", text),
+    (text, kind = "warning") => report(kind, text),
   );
   await using server = await serveStatus(listen, {
     tls: page.tls,

@@ -1,10 +1,10 @@
 import type { RequestListener, ServerResponse } from "node:http";
 import { visibleText } from "../../text/visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
-import { type Listening, listen } from "../listen.ts";
+import { type Listening, listen, type RenewedCertificate } from "../listen.ts";
 
 export interface StatusSource {
-  readonly tls: { readonly cert: string; readonly key: string } | undefined;
+  readonly tls: RenewedCertificate | undefined;
   /** Answers all other requests. */
   readonly others: RequestListener;
   readonly metrics: () => Promise<{ readonly type: string; readonly text: string }>;
