@@ -4,7 +4,8 @@ import type { ClusterSession } from "../../src/cluster/apply/cluster-session.ts"
 import type { Session } from "../../src/jetstream/session.ts";
 import type { Repository } from "../../src/repository/repository.ts";
 import type { AccessSettings } from "../../src/web/server/access/access-settings.ts";
-import { userLine } from "../../src/web/server/access/passwords.ts";
+import { readUsers, userLine } from "../../src/web/server/access/passwords.ts";
+import { WatchedFiles } from "../../src/web/server/access/watched-files.ts";
 import type { JobDocument, SessionDocument } from "../../src/web/server/api.ts";
 import type { Servers } from "../../src/web/server/changes/servers.ts";
 import { type ServedPage, servePage, WebPage } from "../../src/web/server/web-page.ts";
@@ -23,6 +24,13 @@ export const noServers: Servers = {
 };
 
 const password = "correct horse";
+
+/** The users of a file that has one line, and never changes. */
+export async function onlyAlice(): Promise<AccessSettings["users"]> {
+  const line = await userLine("alice", password);
+  const parse = (): ReadonlyMap<string, string> => readUsers(line, "users");
+  return await WatchedFiles.open({ title: "the users", paths: [], read: async () => line, parse });
+}
 
 /** The page of a story on a free port, and a person who uses it. */
 export class PageClient implements AsyncDisposable {
@@ -51,13 +59,12 @@ export class PageClient implements AsyncDisposable {
     servers: Partial<Servers>,
     allow: AccessSettings["allow"] = [],
   ): Promise<PageClient> {
-    const [name = "", ...hash] = (await userLine("alice", password)).split(":");
-    const users = new Map(allow.length > 0 ? [[name, hash.join(":")]] : []);
+    const users = allow.length > 0 ? await onlyAlice() : undefined;
     const access = { users, tls: undefined, proxy: undefined, allow };
     const own: Servers = { ...noServers, repositoryOptions: ["-r", repository.store.address], ...servers };
     const page = new WebPage({ repository, view: new RepositoryView(repository), access, servers: own });
     const client = new PageClient(page, await servePage(page, { host: "127.0.0.1", port: 0 }, access));
-    if (allow.length > 0) await client.post<SessionDocument>("/api/session", { user: name, password });
+    if (allow.length > 0) await client.post<SessionDocument>("/api/session", { user: "alice", password });
     return client;
   }
 

@@ -12,7 +12,7 @@ import { addressOf, WebPage } from "./web-page.ts";
 export async function prepareAgentPage(settings: AgentSettings, tool: string): Promise<PreparedPage> {
   const { listen, page } = settings;
   const access = await readAccess(page);
-  if (access.users.size > 0 || access.proxy) refuseOpenDoor(listen.host, access);
+  if (access.users || access.proxy) refuseOpenDoor(listen.host, access);
   return {
     address: (port) => addressOf({ ...listen, port }, access),
     tls: access.tls,

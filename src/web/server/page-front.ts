@@ -3,6 +3,7 @@ import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../
 import type { Context } from "../../system/context.ts";
 import type { AccessSettings } from "./access/access-settings.ts";
 import { Door } from "./access/door.ts";
+import type { PageLog } from "./access/watched-files.ts";
 import type { ErrorDocument, SessionDocument } from "./api.ts";
 import { EventHub } from "./http/event-hub.ts";
 import { type Answer, Download, readJson, respond, sendDownload } from "./http/respond.ts";
@@ -27,8 +28,8 @@ export class PageFront implements Disposable {
   readonly #door: Door;
   readonly #documents: Documents;
 
-  /** `log` gets each failed sign-in. */
-  constructor(access: AccessSettings, log: (text: string) => void, documents: Documents, context: Context = {}) {
+  /** `log` gets each failed sign-in, and each change of the users or the certificate. */
+  constructor(access: AccessSettings, log: PageLog, documents: Documents, context: Context = {}) {
     this.events = new EventHub(context);
     this.#door = new Door(access, log, context);
     this.#documents = documents;
@@ -56,7 +57,9 @@ export class PageFront implements Disposable {
     }
     if (pathname === "/api/session") return await this.#answerSession(request, response);
     const session = this.#door.sessionOf(this.#door.userOf(request));
-    if (method === "GET" && pathname === "/api/events") return this.events.add(response);
+    if (method === "GET" && pathname === "/api/events") {
+      return this.events.add(response, () => this.#door.stillAdmits(request));
+    }
     const left = new AbortController();
     response.once("close", () => left.abort());
     const body: DocumentRequest["body"] = async () => (method === "GET" ? {} : await readJson(request));
@@ -89,6 +92,7 @@ export class PageFront implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#door[Symbol.dispose]();
     this.events[Symbol.dispose]();
   }
 }

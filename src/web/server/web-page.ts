@@ -7,6 +7,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type AccessSettings, localAccess, refuseOpenDoor } from "./access/access-settings.ts";
+import type { PageLog } from "./access/watched-files.ts";
 import type { JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
 import type { Servers } from "./changes/servers.ts";
@@ -25,8 +26,8 @@ export interface PageOptions {
   /** Default: only this host, without signing in. */
   readonly access?: AccessSettings;
   readonly servers: Servers;
-  /** Gets each failed sign-in, as a sentence. */
-  readonly log?: (text: string) => void;
+  /** Gets each failed sign-in, and each change of the users or the certificate. */
+  readonly log?: PageLog;
   /** Set if an agent serves the page. */
   readonly work?: PageAgent["work"];
 }

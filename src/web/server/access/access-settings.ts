@@ -1,10 +1,13 @@
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { createSecureContext } from "node:tls";
+import type { Certificate } from "../../../agent/listen.ts";
 import { RelightError } from "../../../errors.ts";
 import { savedText } from "../../../formats/json/read-edited-json.ts";
 import { type LimitedFile, readLimited } from "../../../system/files/read-limited.ts";
 import { hasUserInfo, redactUrl } from "../../../text/redact-url.ts";
 import { readUsers } from "./passwords.ts";
+import { WatchedFiles } from "./watched-files.ts";
 
 /** What a person can do on the web UI besides reading. */
 export type Change = "backup" | "restore" | "recover";
@@ -20,17 +23,21 @@ export interface AccessFiles {
   readonly allow?: readonly Change[] | undefined;
 }
 
+interface NamedCertificate extends Certificate {
+  readonly names: X509Certificate;
+}
+
 export interface AccessSettings {
-  /** Hashes of passwords by name. Empty: nobody signs in, and only this host sees the web UI. */
-  readonly users: ReadonlyMap<string, string>;
-  readonly tls: { readonly cert: string; readonly key: string; readonly names: X509Certificate } | undefined;
+  /** Hashes of passwords by name. Undefined: nobody has to sign in, and only this host sees the web UI. */
+  readonly users: WatchedFiles<ReadonlyMap<string, string>> | undefined;
+  readonly tls: WatchedFiles<NamedCertificate> | undefined;
   readonly proxy: URL | undefined;
   readonly allow: readonly Change[];
 }
 
-export const localAccess: AccessSettings = { users: new Map(), tls: undefined, proxy: undefined, allow: [] };
+export const localAccess: AccessSettings = { users: undefined, tls: undefined, proxy: undefined, allow: [] };
 
-/** Throws USAGE, FILE_SYSTEM. */
+/** Throws USAGE, FILE_SYSTEM, CREDENTIALS_INVALID. */
 export async function readAccess({
   signIn,
   certificate,
@@ -47,10 +54,10 @@ export async function readAccess({
     });
   }
   return {
-    users: signIn === undefined ? new Map() : readUsers(await read(signIn, "a file of users"), signIn),
+    users: signIn === undefined ? undefined : await watchUsers(signIn),
     tls:
       certificate !== undefined && certificateKey !== undefined
-        ? await readTls(certificate, certificateKey)
+        ? await watchTls(certificate, certificateKey)
         : undefined,
     proxy: behindProxy === undefined ? undefined : proxyAddress(behindProxy),
     allow,
@@ -62,7 +69,7 @@ const signInHint = "Make a file of users with `relight web user <name> >> users`
 /** Throws USAGE where others could reach the web UI without signing in, or read what goes to it and back. */
 export function refuseOpenDoor(host: string, { users, tls, proxy }: AccessSettings): void {
   if (isLoopback(host) && !proxy) return;
-  if (users.size === 0) {
+  if (!users) {
     throw new RelightError("USAGE", `others can reach ${proxy?.host ?? host}, so people have to sign in`, {
       hint: signInHint,
     });
@@ -77,13 +84,36 @@ export function refuseOpenDoor(host: string, { users, tls, proxy }: AccessSettin
 export const isLoopback = (address: string | undefined): boolean =>
   address !== undefined && (address === "::1" || /^(?:::ffff:)?127\./.test(address)) && isIP(address) > 0;
 
-async function readTls(certificate: string, keyFile: string): Promise<AccessSettings["tls"]> {
-  const kind = "a password, key or certificate";
-  const [cert, key] = [await read(certificate, kind), await read(keyFile, kind)];
+const watchUsers = (path: string): Promise<AccessSettings["users"]> =>
+  WatchedFiles.open({
+    title: "the users",
+    paths: [path],
+    read: () => read(path, "a file of users"),
+    parse: ([text = ""], warn) => readUsers(text, path, warn),
+  });
+
+const watchTls = (certificate: string, keyFile: string): Promise<AccessSettings["tls"]> =>
+  WatchedFiles.open({
+    title: "the certificate",
+    paths: [certificate, keyFile],
+    read: (path) => read(path, "a password, key or certificate"),
+    parse: ([cert = "", key = ""]) => {
+      const names = valid(`${certificate} is no certificate`, () => {
+        // This reads the whole chain, and X509Certificate only its first certificate.
+        createSecureContext({ cert });
+        return new X509Certificate(cert);
+      });
+      const privateKey = valid(`${keyFile} is no private key, or needs a passphrase`, () => createPrivateKey(key));
+      if (names.checkPrivateKey(privateKey)) return { cert, key, names };
+      throw new RelightError("CREDENTIALS_INVALID", `${keyFile} is not the key of ${certificate}`);
+    },
+  });
+
+function valid<Value>(fault: string, parse: () => Value): Value {
   try {
-    return { cert, key, names: new X509Certificate(cert) };
+    return parse();
   } catch (error) {
-    throw new RelightError("CREDENTIALS_INVALID", `${certificate} is no certificate`, { cause: error });
+    throw new RelightError("CREDENTIALS_INVALID", fault, { cause: error });
   }
 }
 

@@ -1,27 +1,38 @@
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
-import type { Context } from "../../../system/context.ts";
+import { type Context, clockOf } from "../../../system/context.ts";
 import type { SessionDocument } from "../api.ts";
 import { type AccessSettings, isLoopback } from "./access-settings.ts";
 import { Sessions } from "./sessions.ts";
+import type { PageLog } from "./watched-files.ts";
+
+/** How often the files of the users and of the certificate are read. A change takes two readings. */
+const checkEveryMs = 1_000;
 
 /** Decides who may use the web UI. */
-export class Door {
+export class Door implements Disposable {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;
+  readonly #stopChecks: (() => void) | undefined;
 
-  /** `log` gets each failed sign-in. */
-  constructor(settings: AccessSettings, log: (text: string) => void, context: Context = {}) {
+  /** `log` gets each failed sign-in, and each change of the files. */
+  constructor(settings: AccessSettings, log: PageLog, context: Context = {}) {
     this.settings = settings;
     this.#sessions = new Sessions(settings, log, context);
+    const { users, tls } = settings;
+    if (!users && !tls) return;
+    this.#stopChecks = clockOf(context).every(checkEveryMs, () => {
+      void users?.check(log).then(() => this.#sessions.forgetEnded());
+      void tls?.check(log);
+    });
   }
 
   /** Before anything else. Throws NOT_ALLOWED. */
   check(request: IncomingMessage): void {
     refuseOtherSites(request, this.settings);
     const { users, proxy } = this.settings;
-    if (users.size > 0 || (isLoopback(request.socket.localAddress) && !proxy)) return;
+    if (users || (isLoopback(request.socket.localAddress) && !proxy)) return;
     throw new RelightError("NOT_ALLOWED", "without users, only the web UI's own host can see it", {
       hint: "Open it there, or through a tunnel to its loopback address. Or let people sign in: see docs/web.md.",
     });
@@ -29,10 +40,15 @@ export class Door {
 
   /** null: nobody has to sign in. Throws NOT_SIGNED_IN. */
   userOf(request: IncomingMessage): string | null {
-    if (this.settings.users.size === 0) return null;
+    if (!this.settings.users) return null;
     const user = this.#sessions.userOf(request);
     if (user !== undefined) return user;
     throw new RelightError("NOT_SIGNED_IN", "nobody has signed in");
+  }
+
+  /** Whether a request that was let in earlier, and is still open, would be let in now. */
+  stillAdmits(request: IncomingMessage): boolean {
+    return !this.settings.users || this.#sessions.has(request);
   }
 
   /** Returns the header that remembers it. Throws NOT_SIGNED_IN, LOCKED. */
@@ -47,6 +63,10 @@ export class Door {
   sessionOf(user: string | null): SessionDocument {
     return { user, allow: user === null ? [] : this.settings.allow };
   }
+
+  [Symbol.dispose](): void {
+    this.#stopChecks?.();
+  }
 }
 
 /**
@@ -56,7 +76,8 @@ export class Door {
 function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: AccessSettings): void {
   const { hostname, host } = URL.parse(`http://${headers.host}`) ?? { hostname: "", host: "" };
   const name = hostname.replace(/^\[|\]$/g, "");
-  const isOwn = isIP(name) > 0 || name === "localhost" || name === proxy?.hostname || tls?.names.checkHost(name);
+  const isOwn =
+    isIP(name) > 0 || name === "localhost" || name === proxy?.hostname || tls?.current.names.checkHost(name);
   if (!isOwn) throw refusal(`the web UI does not have the name "${name}"`);
   const site = headers["sec-fetch-site"];
   const isPage = headers["sec-fetch-mode"] === "navigate" && method === "GET";

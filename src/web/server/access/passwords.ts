@@ -15,23 +15,27 @@ export async function userLine(name: string, password: string): Promise<string> 
   return `${name}:scrypt:${salt.toString("base64url")}:${key.toString("base64url")}`;
 }
 
-/** The hashes of passwords by the names of users. Throws USAGE with the number of a line that is none. */
-export function readUsers(text: string, path: string): ReadonlyMap<string, string> {
+/**
+ * The hashes of passwords by the names of users. Throws USAGE for a line that is no user, and for a file without users.
+ * With `warn` it throws only if all lines are damaged: a typo in one line must not keep a removed user in.
+ */
+export function readUsers(text: string, path: string, warn?: (text: string) => void): ReadonlyMap<string, string> {
   const users = new Map<string, string>();
+  let damage: string | undefined;
   for (const [index, line] of text.split(/\r?\n|\r/).entries()) {
     if (line.trim() === "" || line.trim().startsWith("#")) continue;
     const [, name, hash] = /^([^:]+):(scrypt:[\w-]{22}:[\w-]{43})$/.exec(line.trim()) ?? [];
-    if (name === undefined || hash === undefined) {
-      throw new RelightError("USAGE", `${path}:${index + 1}: this is not the line of a user`, {
-        hint: hintWith`Make one with: ${suggested`relight web user <name>`}`,
-      });
-    }
-    users.set(name, hash);
+    if (name !== undefined && hash !== undefined) users.set(name, hash);
+    else damage ??= `${path}:${index + 1}: this is not the line of a user`;
   }
-  if (users.size > 0) return users;
-  throw new RelightError("USAGE", `${path} has no user`, {
-    hint: hintWith`Make one with: ${suggested`relight web user <name>`}`,
-  });
+  if (damage === undefined && users.size > 0) return users;
+  if (!warn || (damage !== undefined && users.size === 0)) {
+    throw new RelightError("USAGE", damage ?? `${path} has no user`, {
+      hint: hintWith`Make one with: ${suggested`relight web user <name>`}`,
+    });
+  }
+  warn(damage ? `${damage}, so it is skipped` : `${path} has no user, so nobody can sign in`);
+  return users;
 }
 
 /** Takes just as long for an unknown user, so that timing does not reveal names. */

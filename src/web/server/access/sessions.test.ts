@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { IncomingMessage } from "node:http";
 import { it } from "node:test";
+import { onlyAlice } from "../../../../test/support/page-client.ts";
 import { localAccess } from "./access-settings.ts";
 import { FailedSignIns } from "./failed-sign-ins.ts";
-import { readUsers, userLine } from "./passwords.ts";
 import { Sessions } from "./sessions.ts";
 
 it("makes people wait longer with each wrong password, up to a minute", () => {
@@ -14,7 +14,7 @@ it("makes people wait longer with each wrong password, up to a minute", () => {
 });
 
 it("logs failed sign-ins without what was typed, and refuses a try that comes too soon", async () => {
-  const users = readUsers(await userLine("alice", "correct horse"), "users");
+  const users = await onlyAlice();
   const log: string[] = [];
   const sessions = new Sessions({ ...localAccess, users }, (text) => log.push(text));
   const request = { socket: { remoteAddress: "127.0.0.1" }, headers: {} } as IncomingMessage;

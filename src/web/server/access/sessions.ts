@@ -14,11 +14,18 @@ const idleMs = 12 * hourMs;
 const wrongMs = 500;
 const mostWaiting = 20;
 
-/** The people who have signed in. */
+interface Session {
+  readonly user: string;
+  /** The hash of the password that the user signed in with. */
+  readonly password: string;
+  usedAt: number;
+}
+
+/** The people who have signed in. A session ends when its user is removed, or gets another password. */
 export class Sessions {
   readonly #settings: AccessSettings;
   /** By the hash of what the browser has. */
-  readonly #sessions = new Map<string, { readonly user: string; usedAt: number }>();
+  readonly #sessions = new Map<string, Session>();
   readonly #failed = new FailedSignIns();
   readonly #log: (text: string) => void;
   readonly #clock: Clock;
@@ -41,10 +48,11 @@ export class Sessions {
     // One after another, so that nobody can guess quickly or keep all processors busy.
     const checked = this.#last.then(() => this.#check(from, String(user), String(password)));
     this.#last = checked.catch(() => {}).finally(() => this.#waiting--);
-    if (!(await checked)) throw new RelightError("NOT_SIGNED_IN", "the name or the password is wrong");
+    const hash = await checked;
+    if (hash === undefined) throw new RelightError("NOT_SIGNED_IN", "the name or the password is wrong");
     const secret = randomBytes(32).toString("base64url");
-    this.#forgetOld();
-    this.#sessions.set(hashOf(secret), { user: String(user), usedAt: this.#clock.monotonic() });
+    this.forgetEnded();
+    this.#sessions.set(hashOf(secret), { user: String(user), password: hash, usedAt: this.#clock.monotonic() });
     return this.#cookie(request, secret);
   }
 
@@ -55,13 +63,27 @@ export class Sessions {
   }
 
   userOf(request: IncomingMessage): string | undefined {
-    this.#forgetOld();
+    this.forgetEnded();
     const session = this.#sessions.get(hashOf(secretIn(request)));
     if (session) session.usedAt = this.#clock.monotonic();
     return session?.user;
   }
 
-  async #check(from: string, user: string, password: string): Promise<boolean> {
+  /** Unlike `userOf`, this does not count as a use of the session. */
+  has(request: IncomingMessage): boolean {
+    this.forgetEnded();
+    return this.#sessions.has(hashOf(secretIn(request)));
+  }
+
+  forgetEnded(): void {
+    for (const [hash, { user, password, usedAt }] of this.#sessions) {
+      const isIdle = this.#clock.monotonic() - usedAt > idleMs;
+      if (isIdle || this.#settings.users?.current.get(user) !== password) this.#sessions.delete(hash);
+    }
+  }
+
+  /** Returns the hash that the password matches. */
+  async #check(from: string, user: string, password: string): Promise<string | undefined> {
     // With the address in it, a stranger's failures do not lock out the owner of the name.
     const who = hashOf(`${from} ${user}`);
     const waitMs = this.#failed.waitMs(who, this.#clock.monotonic());
@@ -69,23 +91,18 @@ export class Sessions {
       const hint = `Try again in ${spanText(waitMs, { roundUp: true, inWords: true })}.`;
       throw new RelightError("LOCKED", "there were too many wrong passwords", { hint });
     }
-    const isKnown = this.#settings.users.has(user);
-    if ((await isPassword(password, this.#settings.users.get(user))) && isKnown) {
+    const hash = this.#settings.users?.current.get(user);
+    const isKnown = hash !== undefined;
+    if ((await isPassword(password, hash)) && isKnown) {
       this.#failed.forget(who);
-      return true;
+      return hash;
     }
     await this.#clock.sleep(wrongMs);
     const count = this.#failed.add(who, this.#clock.monotonic());
     // An unknown name may be a password that was typed into the wrong field.
     const name = isKnown ? `as ${user}` : "with an unknown name";
     this.#log(`a sign-in from ${from} ${name} failed${count > 1 ? `, ${count} times in a row` : ""}`);
-    return false;
-  }
-
-  #forgetOld(): void {
-    for (const [hash, { usedAt }] of this.#sessions) {
-      if (this.#clock.monotonic() - usedAt > idleMs) this.#sessions.delete(hash);
-    }
+    return undefined;
   }
 
   #cookie(request: IncomingMessage, secret: string): string {

@@ -7,7 +7,8 @@ const aliveMs = 20_000;
 
 /** Server-sent events for everybody who listens. */
 export class EventHub implements Disposable {
-  readonly #listeners = new Set<ServerResponse>();
+  /** Each with the question whether it may still listen. */
+  readonly #listeners = new Map<ServerResponse, () => boolean>();
   readonly #context: Context;
   #stopBeats: (() => void) | undefined;
 
@@ -19,9 +20,9 @@ export class EventHub implements Disposable {
     return this.#listeners.size > 0;
   }
 
-  add(response: ServerResponse): void {
+  add(response: ServerResponse, isAdmitted = (): boolean => true): void {
     beginEvents(response);
-    this.#listeners.add(response);
+    this.#listeners.set(response, isAdmitted);
     response.once("close", () => this.#listeners.delete(response));
     this.#stopBeats ??= clockOf(this.#context).every(aliveMs, () => this.#write(":\n\n"));
   }
@@ -32,12 +33,15 @@ export class EventHub implements Disposable {
 
   [Symbol.dispose](): void {
     this.#stopBeats?.();
-    for (const listener of this.#listeners) listener.end();
+    for (const listener of this.#listeners.keys()) listener.end();
     // They close later, and an event until then would end the process.
     this.#listeners.clear();
   }
 
   #write(text: string): void {
-    for (const listener of this.#listeners) listener.write(text);
+    for (const [listener, isAdmitted] of this.#listeners) {
+      if (isAdmitted()) listener.write(text);
+      else this.#listeners.delete(listener.end());
+    }
   }
 }
