@@ -11,6 +11,7 @@ import { Repository } from "../../../repository/repository.ts";
 import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
 import { servePage, WebPage } from "../web-page.ts";
 import { type AccessFiles, readAccess, refuseOpenDoor } from "./access-settings.ts";
+import { signOfProxy } from "./forwarded.ts";
 import { userLine } from "./passwords.ts";
 
 interface Answer {
@@ -94,6 +95,33 @@ describe("access to the page", () => {
       const link = { host, "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" };
       assert.notEqual(await statusOf("GET", link, "/"), 403);
     });
+  });
+
+  it("through a proxy needs users", async () => {
+    const forwarded = [
+      { forwarded: "for=192.0.2.1" },
+      { "x-forwarded-for": "192.0.2.1", host: "relight.example.com" },
+      { "x-forwarded-proto": "https" },
+      { "x-real-ip": "192.0.2.1" },
+      { via: "1.1 proxy" },
+    ] as readonly Record<string, string>[];
+    await withPage({ signIn: undefined }, async (ask) => {
+      assert.equal((await ask("GET", "/api/overview")).status, 200);
+      for (const headers of forwarded) {
+        for (const path of ["/", "/api/overview", "/api/events"]) {
+          const { status, text } = await ask("GET", path, headers);
+          assert.equal(status, 403);
+          assert.match(
+            text,
+            new RegExp(`a proxy has forwarded this request: it has the header ${Object.keys(headers)[0]}`),
+          );
+        }
+      }
+    });
+    await withPage({ behindProxy: "https://relight.example.com" }, async (ask) => {
+      for (const headers of forwarded) assert.equal((await ask("GET", "/api/overview", headers)).status, 401);
+    });
+    assert.match(signOfProxy({ headers: {}, httpVersion: "1.0" }) ?? "", /nginx/);
   });
 
   it("from other hosts needs users, and TLS", async () => {

@@ -4,6 +4,7 @@ import { RelightError } from "../../../errors.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
 import type { SessionDocument } from "../api.ts";
 import { type AccessSettings, isLoopback } from "./access-settings.ts";
+import { signOfProxy } from "./forwarded.ts";
 import { Sessions } from "./sessions.ts";
 import type { PageLog } from "./watched-files.ts";
 
@@ -30,12 +31,8 @@ export class Door implements Disposable {
 
   /** Before anything else. Throws NOT_ALLOWED. */
   check(request: IncomingMessage): void {
+    if (!this.settings.users) refuseOtherHosts(request, this.settings);
     refuseOtherSites(request, this.settings);
-    const { users, proxy } = this.settings;
-    if (users || (isLoopback(request.socket.localAddress) && !proxy)) return;
-    throw new RelightError("NOT_ALLOWED", "without users, only the web UI's own host can see it", {
-      hint: "Open it there, or through a tunnel to its loopback address. Or let people sign in: see docs/web.md.",
-    });
   }
 
   /** null: nobody has to sign in. Throws NOT_SIGNED_IN. */
@@ -67,6 +64,21 @@ export class Door implements Disposable {
   [Symbol.dispose](): void {
     this.#stopChecks?.();
   }
+}
+
+/** Throws NOT_ALLOWED for requests from other hosts. Through a proxy on this host, they come to a loopback address too. */
+function refuseOtherHosts(request: IncomingMessage, { proxy }: AccessSettings): void {
+  const rule = "without users, only the web UI's own host can see it";
+  if (proxy || !isLoopback(request.socket.localAddress)) {
+    throw new RelightError("NOT_ALLOWED", rule, {
+      hint: "Open it there, or through a tunnel to its loopback address. Or let people sign in: see docs/web.md.",
+    });
+  }
+  const sign = signOfProxy(request);
+  if (sign === undefined) return;
+  throw new RelightError("NOT_ALLOWED", `${rule}, and a proxy has forwarded this request: ${sign}`, {
+    hint: "Everybody who reaches the proxy could read the messages in the backups. Make users, and name the proxy: see docs/web.md.",
+  });
 }
 
 /**
