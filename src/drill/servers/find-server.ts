@@ -5,6 +5,7 @@ import { RelightError } from "../../errors.ts";
 import { goSource } from "./fetch-from-go.ts";
 import { pypiSource } from "./fetch-from-pypi.ts";
 import { releaseSource } from "./fetch-from-release.ts";
+import { withoutForeignDirectories } from "./foreign-paths.ts";
 import { binaryName, inScratch, type ServerSource, serverVersionOf } from "./run-program.ts";
 import { addToCache, cachedServer, serverCache } from "./server-cache.ts";
 import { exactVersion, isVersion, minorOf, newestFirst, versionFits } from "./server-versions.ts";
@@ -118,7 +119,10 @@ async function findCachedOrFetch(search: Search): Promise<FoundServer | undefine
   }
   let cache: string;
   try {
-    cache = await serverCache(env);
+    cache = await serverCache(env, (why) => {
+      tried.push(`cache: ${why}`);
+      onStep(`skipping the cache of servers: ${why}`);
+    });
   } catch (error) {
     tried.push(`cache: ${(error as Error).message}`);
     return undefined;
@@ -140,7 +144,7 @@ async function findCachedOrFetch(search: Search): Promise<FoundServer | undefine
     try {
       const path = await inScratch(async (directory) => {
         const target = join(directory, binaryName);
-        await source.fetch(version, target, env);
+        await source.fetch(version, target, await withoutForeignDirectories(env));
         return await addToCache(cache, exact, target, version);
       });
       return { path, version, from: source.name };

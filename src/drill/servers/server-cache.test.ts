@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
-import { chmod, mkdir, readdir, stat, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { chmod, chown, mkdir, readdir, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { versionTeller, writeProgram } from "../../../test/support/stand-in-program.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
-import { serverVersionOf } from "./run-program.ts";
+import { findServer } from "./find-server.ts";
+import { whyForeign } from "./foreign-paths.ts";
+import { type ServerSource, serverVersionOf } from "./run-program.ts";
 import { addToCache, cachedServer, serverCache } from "./server-cache.ts";
 
 /** Runs `work` while the system's temporary directory is another one. */
@@ -51,6 +54,60 @@ describe("the cache of servers", () => {
         await assert.rejects(serverCache({}), /set RELIGHT_CACHE/);
       }),
     ));
+
+  it("trusts the user, the user's groups and root", () => {
+    const isTrusted = (uid: number, gid: number, mode: number): boolean =>
+      whyForeign({ uid, gid, mode }, { uid: 1000, groups: [1000] }) === undefined;
+    assert.ok(isTrusted(1000, 5, 0o755) && isTrusted(0, 0, 0o755) && isTrusted(1000, 1000, 0o775));
+    assert.ok(!isTrusted(1001, 1000, 0o755) && !isTrusted(1000, 5, 0o775) && !isTrusted(1000, 1000, 0o757));
+  });
+
+  it("is not used if others can change one of its servers", () =>
+    inTemporaryDirectory((scratch) =>
+      withTmpdir(scratch, async () => {
+        const env = { RELIGHT_CACHE: join(scratch, "named") };
+        const cache = await serverCache(env);
+        const server = await writeProgram(cachedServer(cache, "2.15.1"), versionTeller("2.15.1"));
+        for (const path of [cache, join(cache, "2.15.1"), server]) {
+          const told: string[] = [];
+          await chmod(path, 0o777);
+          assert.notEqual(await serverCache(env, (why) => told.push(why)), cache);
+          assert.deepEqual(told, [`${path} can be changed by other users`]);
+          await chmod(path, 0o755);
+        }
+        assert.equal(await serverCache(env), cache);
+      }),
+    ));
+
+  it("of a user is neither run nor written by root with that HOME", { skip: process.getuid?.() !== 0 }, () =>
+    inTemporaryDirectory((scratch) =>
+      withTmpdir(scratch, async () => {
+        const [HOME, ran] = [join(scratch, "home"), join(scratch, "ran")];
+        await mkdir(HOME);
+        await chown(HOME, 12_345, 12_345);
+        await serverCache({ HOME });
+        assert.deepEqual(await readdir(HOME), []);
+
+        const cached = cachedServer(join(HOME, ".cache/relight/nats-server"), "2.15.1");
+        await writeProgram(cached, versionTeller("2.15.1"));
+        await writeFile(cached, `#!/bin/sh\n: > ${ran}\necho nats-server: v2.15.1\n`);
+        const source: ServerSource = {
+          name: "go",
+          title: "a source of the test",
+          async fetch(version, target, env) {
+            assert.deepEqual([env.HOME, env.GOPATH], [undefined, scratch]);
+            await writeProgram(target, versionTeller(version));
+          },
+        };
+        const steps: string[] = [];
+        const env = { HOME, GOPATH: scratch, RELIGHT_SERVER_DIRECTORY: "" };
+        const onStep = (text: string): void => void steps.push(text);
+        const { path, from } = await findServer({ version: "2.15.1", env, sources: [source], onStep });
+        assert.deepEqual([from, path.startsWith(HOME), existsSync(ran)], ["go", false, false]);
+        assert.equal(steps[0], `skipping the cache of servers: ${HOME} belongs to another user (uid 12345)`);
+      }),
+    ),
+  );
 
   it("accepts only a binary of the right version", () =>
     inTemporaryDirectory(async (scratch) => {

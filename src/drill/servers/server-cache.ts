@@ -1,24 +1,33 @@
 import { randomBytes } from "node:crypto";
-import { access, chmod, constants, copyFile, lstat, mkdir, rename, rm } from "node:fs/promises";
+import { access, chmod, constants, copyFile, lstat, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { cacheDirectory } from "../../system/cache-directory.ts";
+import { findForeign, findForeignAbove } from "./foreign-paths.ts";
 import { binaryName, serverVersionOf } from "./run-program.ts";
 
 /**
  * The directory for downloaded servers: below $RELIGHT_CACHE, $XDG_CACHE_HOME or ~/.cache. Without a writable home
- * directory it is below the system's temporary one.
+ * directory it is below the system's temporary one. It is there too if another user can change the servers in the usual
+ * place, and `onSkip` is told why.
  */
-export async function serverCache(env: NodeJS.ProcessEnv): Promise<string> {
+export async function serverCache(env: NodeJS.ProcessEnv, onSkip?: (why: string) => void): Promise<string> {
   const caches = cacheDirectory(env);
   const cache = caches && join(caches, "nats-server");
-  if (cache && (env.RELIGHT_CACHE || (await canWrite(cache)))) return cache;
+  const foreign = cache && ((await findForeignAbove(cache)) ?? (await findForeign(await pathsIn(cache))));
+  if (foreign) onSkip?.(foreign);
+  else if (cache && (env.RELIGHT_CACHE || (await canWrite(cache)))) return cache;
   return join(await ownTemporaryDirectory(), "nats-server");
+}
+
+async function pathsIn(cache: string): Promise<readonly string[]> {
+  const versions = await readdir(cache).catch(() => []);
+  return [cache, ...versions.flatMap((version) => [join(cache, version), cachedServer(cache, version)])];
 }
 
 async function canWrite(directory: string): Promise<boolean> {
   try {
-    await mkdir(directory, { recursive: true });
+    await mkdir(directory, { recursive: true, mode: 0o755 });
     await access(directory, constants.W_OK);
     return true;
   } catch {
@@ -51,7 +60,7 @@ export function cachedServer(cache: string, version: string): string {
  */
 export async function addToCache(cache: string, version: string, binary: string, fetched = version): Promise<string> {
   const target = cachedServer(cache, version);
-  await mkdir(join(cache, version), { recursive: true });
+  await mkdir(join(cache, version), { recursive: true, mode: 0o755 });
   const partial = `${target}.${randomBytes(4).toString("hex")}.partial`;
   try {
     await copyFile(binary, partial);
