@@ -3,6 +3,7 @@ import { isKnown } from "../cluster/state/known.ts";
 import { ignoring, RelightError } from "../errors.ts";
 import { connectSite } from "../jetstream/accounts/connect-accounts.ts";
 import { logInAsSystem } from "../jetstream/accounts/log-in.ts";
+import type { Site } from "../jetstream/accounts/site.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
 import { type Context, throwIfCancelled } from "../system/context.ts";
 import { countText, shortNameList } from "../text/text.ts";
@@ -26,9 +27,15 @@ export async function trySystem(context: Context, site: SiteSettings): Promise<s
 
 /** Undefined if the system account does not tell, which {@link trySystem} reports. Throws CANCELLED. */
 export async function lookAtSite(context: Context, settings: AgentSettings): Promise<SiteFacts | undefined> {
+  const survey = await trySurvey(context, settings);
+  return survey && siteFactsOf(survey);
+}
+
+/** The same, with all that the system account tells. */
+export async function trySurvey(context: Context, settings: AgentSettings): Promise<Site | undefined> {
   try {
     await using access = await connectSite(context, agentLogins(settings, { asSite: true }));
-    return siteFactsOf(await access.survey(context.signal));
+    return await access.survey(context.signal);
   } catch (error) {
     throwIfCancelled(context);
     return ignoring()(error);
