@@ -158,13 +158,13 @@ async function gather(
   });
   const { wishes, ...servers } = await settle("accounts", async () => {
     const settings = settingsWith(server, withSystem);
-    const asked =
-      questions && settings.site?.allAccounts === false && (await offerAccounts(context, settings, questions));
+    const { wishes: asked, note = "" } =
+      questions && settings.site?.allAccounts === false ? await offerAccounts(context, settings, questions) : {};
     const wishes = { ...withSystem, ...asked };
     return {
       wishes,
       isCluster: await isCluster(context, settingsWith(server, wishes)),
-      text: asked !== false && asked?.allAccounts ? await tryServer(context, settingsWith(server, wishes)) : "",
+      text: asked?.allAccounts ? await tryServer(context, settingsWith(server, wishes)) : note,
     };
   });
   const more = moreKeys({ ...wishes, listen: wishes.listen ?? secondAddress(file) });

@@ -2,8 +2,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { withConfiguredServers } from "../../agent/configured-site.ts";
-import { lookAtSite } from "../../agent/try-system.ts";
+import { trySurvey } from "../../agent/try-system.ts";
+import { ignoring } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import { signersOf } from "../../jetstream/accounts/account-jwt.ts";
+import { findSigningKeys } from "../../jetstream/accounts/signing-keys.ts";
+import type { SiteAccount } from "../../jetstream/accounts/site.ts";
 import { homeDirectory } from "../../jetstream/connection/file-reference.ts";
+import { siteFactsOf } from "../../maintenance/overview/site-facts.ts";
 import type { Context } from "../../system/context.ts";
 import type { Wishes } from "./answers.ts";
 import type { Questions } from "./questions.ts";
@@ -14,10 +20,31 @@ export async function offerSystem(context: Context, settings: AgentSettings, que
   return keysOfNsc() ? await questions.system("This host has keys of accounts.") : {};
 }
 
-/** Asks whether to back up all accounts, if the system account sees several. */
-export async function offerAccounts(context: Context, settings: AgentSettings, questions: Questions): Promise<Wishes> {
-  const count = (await lookAtSite(context, settings))?.identities.length ?? 0;
-  return count > 1 ? await questions.allAccounts(count, keysOfNsc()) : {};
+/** Asks whether to back up all accounts, if there are several and signing keys can reach them. `note`: why they cannot. */
+export async function offerAccounts(
+  context: Context,
+  settings: AgentSettings,
+  questions: Pick<Questions, "allAccounts">,
+  keys = keysOfNsc(),
+): Promise<{ readonly wishes?: Wishes; readonly note?: string }> {
+  const site = await trySurvey(context, settings);
+  if (!site) return {};
+  const accounts = site.accounts.filter(({ id }) => id !== site.systemAccount);
+  const count = siteFactsOf({ ...site, accounts }).identities.length;
+  if (count <= 1) return {};
+  if (site.operators.length > 0) {
+    return { wishes: await questions.allAccounts(count, keys && (await signsFor(keys, accounts)) ? keys : undefined) };
+  }
+  if (settings.accounts.length >= count) return {};
+  return {
+    note: `these servers have ${count} accounts and no operator, so each further account needs ${Flag.accountContext}`,
+  };
+}
+
+/** The directory of `nsc` may be empty, or have the keys of other servers. */
+async function signsFor(directory: string, accounts: readonly SiteAccount[]): Promise<boolean> {
+  const found = await findSigningKeys(directory).catch(ignoring("CREDENTIALS_INVALID"));
+  return accounts.some(({ id, jwt }) => (jwt ? signersOf(jwt) : [id]).some((key) => found?.keys.has(key)));
 }
 
 /** Throws what connecting throws. */

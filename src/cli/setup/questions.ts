@@ -61,13 +61,17 @@ export class Questions {
     return chosen ? { systemContext: chosen.slice(1) } : {};
   }
 
-  /** `keys`: a directory that seems to have the accounts' keys. */
+  /** `keys`: a directory that has keys of these accounts. */
   async allAccounts(count: number, keys: string | undefined): Promise<Wishes> {
-    const chosen = await this.#choose(`These servers have ${count} accounts. Back up all of them?`, [
-      ...(keys ? [["found", `yes, with the signing keys in ${visibleText(keys)}`] as const] : []),
-      ["other", "yes, with signing keys in a directory that I name"],
-      ["", `no (without signing keys, ${Flag.accountContext} adds accounts)`],
-    ]);
+    const chosen = await this.#choose(
+      `These servers have ${count} accounts. Back up all of them?`,
+      [
+        ...(keys ? [["found", `yes, with the signing keys in ${visibleText(keys)}`] as const] : []),
+        ["other", "yes, with signing keys in a directory that I name"],
+        ["", `no (without signing keys, ${Flag.accountContext} adds accounts)`],
+      ],
+      keys ? "found" : "",
+    );
     if (!chosen) return {};
     return { allAccounts: true, signingKeys: chosen === "found" ? keys : await this.#type("Path of the directory") };
   }
