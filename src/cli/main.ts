@@ -91,11 +91,13 @@ async function useConfiguration(command: Command): Promise<void> {
     json?: boolean;
     agentConfig?: string;
   }>();
-  const path = named ?? foundConfiguration();
-  if (!path || /^(?:setup|agent)\b/.test(commandPath(command))) return;
-  const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
-  if (!named && !(await meansOwnFile(command, path))) return;
   try {
+    if (command.getOptionValue("config"))
+      await (await import("./options/one-stream-options.ts")).refuseAgentFile(command);
+    const path = named ?? foundConfiguration();
+    if (!path || /^(?:setup|agent)\b/.test(commandPath(command))) return;
+    const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
+    if (!named && !(await meansOwnFile(command, path))) return;
     const taken = await takeFromConfiguration(command, path);
     if (taken.length > 0 && !json) printMessage(`relight: from ${path}: ${taken.join(", ")}\n`);
   } catch (error) {

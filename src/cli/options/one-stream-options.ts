@@ -1,6 +1,8 @@
+import { stat } from "node:fs/promises";
 import type { Command } from "commander";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
@@ -22,6 +24,26 @@ export async function oneStreamOptions(flags: OneStreamFlags): Promise<Pick<Rest
   return { as: flags.as, config };
 }
 
+/**
+ * Throws USAGE if a restore is given the agent's file as a stream configuration. The flag means the agent's file in all
+ * other commands. This runs first, because the command would otherwise miss its repository or ask the wrong server.
+ */
+export async function refuseAgentFile(command: Command): Promise<void> {
+  const { config: path } = command.opts<OneStreamFlags>();
+  // A pipe can be read only once.
+  if (!path || !(await stat(path).catch(() => undefined))?.isFile()) return;
+  const bytes = await readLimited(path, { kind: "a stream's configuration", code: "USAGE" }).catch(ignoring());
+  const { decodeText } = await import("../../formats/json/read-edited-json.ts");
+  const decoded = bytes && decodeText(bytes);
+  // No line of JSON begins with a key without quotes.
+  if (decoded?.kind !== "text" || !/^repository\s*:/im.test(decoded.text)) return;
+  const text = `${path} is the agent's file, but in this command ${Flag.streamConfig} takes a stream's configuration`;
+  throw new RelightError("USAGE", text, {
+    context: { path },
+    hint: `Run the command again with ${Flag.agentConfig} ${shellCommand`${path}`} in place of ${Flag.streamConfig}.`,
+  });
+}
+
 /** Reads a stream configuration: alone, under `config` as in backup.json, or in a stream_<S>.json of the older CLI. */
 async function readConfig(path: string): Promise<StreamConfig> {
   const { readEditedJson } = await import("../../formats/json/read-edited-json.ts");
@@ -39,7 +61,7 @@ async function readConfig(path: string): Promise<StreamConfig> {
   const config = isAlone ? (document as StreamConfig) : document?.config;
   if (typeof config?.name !== "string") {
     throw new RelightError("USAGE", `${Flag.streamConfig} ${path} has no stream configuration with a name`, {
-      hint: "relight stream info STREAM --json prints one, under config.",
+      hint: `relight stream info STREAM --json prints one, under config. For the agent's file, use ${Flag.agentConfig}.`,
     });
   }
   const prefix = isAlone ? "" : "config.";
