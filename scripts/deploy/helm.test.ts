@@ -175,6 +175,17 @@ describe("the Helm chart", { skip }, () => {
     assert.equal(textOf("Job", { ...values, replicas: 0 }), "[]");
   });
 
+  it("has a disruption budget for all agents, and for no pod of a Job", () => {
+    const componentsIn = (kind: string, values: object): readonly (string | undefined)[] => [
+      ...new Set([...textOf(kind, values).matchAll(/"app.kubernetes.io\/component":"(\w+)"/g)].map(([, name]) => name)),
+    ];
+    for (const replicas of [0, 1, 3]) {
+      const values = { replicas, checkBeforeUpgrade: true, init: true, secrets: { environment: "relight" } };
+      const rule = { key: "app.kubernetes.io/component", operator: "In", values: componentsIn("StatefulSet", values) };
+      assert.ok(textOf("PodDisruptionBudget", values).includes(`"matchExpressions":${JSON.stringify([rule])}`));
+    }
+  });
+
   it("gives agents and jobs a workload identity", () => {
     const identity = { podLabels: { use: true }, podAnnotations: { skip: 1 }, serviceAccountAnnotations: { id: 7 } };
     for (const mode of ["agent", "job", "restore"]) {

@@ -9,7 +9,13 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "relight.selector" . | nindent 6 }}
-    # A budget cannot count the pods of a Job.
+    # Only the agents. A budget cannot count the pod of a Job, such as a failed check, and would then allow no eviction.
     matchExpressions:
-      - { key: app.kubernetes.io/component, operator: NotIn, values: [init] }
+      - key: app.kubernetes.io/component
+        operator: In
+        values:
+          - agent
+          {{- range untilStep 1 (int .Values.replicas) 1 }}
+          - standby{{ . }}
+          {{- end }}
 {{- end }}
