@@ -31,13 +31,18 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           path: tested
-      - name: Publish the image
+      - name: Publish the image that the chart names, for both processors
         run: |
           image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
-          docker load --input tested/image/image.tar
-          docker tag relight "$image"
+          helm template "tested/release/relight-chart-${GITHUB_REF_NAME#v}.tgz" --set claims.backups=any | grep -F "$image"
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          docker push "$image"
+          for arch in amd64 arm64; do
+            docker load --input "tested/image-$arch/image.tar"
+            test "$(docker image inspect --format '{{.Architecture}}' relight)" = "$arch"
+            docker tag relight "$image-$arch"
+            docker push "$image-$arch"
+          done
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
           printf '\nThe image is %s\n' "$image" >> notes.md
       - name: Publish the chart beside the image
         run: |

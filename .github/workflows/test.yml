@@ -31,7 +31,8 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - run: npm run release
+      # The chart must name the image as release.yml publishes it.
+      - run: RELIGHT_IMAGE="ghcr.io/${GITHUB_REPOSITORY,,}" npm run release
         env:
           # The packages must have the official nats-server.
           RELIGHT_SERVER_SOURCES: release
@@ -62,7 +63,13 @@ jobs:
         shell: bash
 
   image:
-    runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { arch: amd64, system: ubuntu-latest }
+          - { arch: arm64, system: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.system }}
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
@@ -74,6 +81,6 @@ jobs:
       - if: github.ref_type == 'tag'
         uses: actions/upload-artifact@v6
         with:
-          name: image
+          name: image-${{ matrix.arch }}
           path: image.tar
           retention-days: 3

@@ -13,6 +13,7 @@ import { pathWithKubernetes } from "../../test/support/kubernetes/find-programs.
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { isLong } from "../../test/support/tested-versions.ts";
 import { root } from "../project-root.ts";
+import { packChart } from "../release/pack-chart.ts";
 
 const chart = join(root, "deploy", "helm", "relight");
 
@@ -250,6 +251,18 @@ describe("the Helm chart", { skip }, () => {
     assert.equal(all.find(({ kind }) => kind === "Secret")?.metadata.name, "night-extra");
     assert.match(helm(["template", chart, "--kube-version", "1.28.0"]).stderr, /kubeVersion/);
   });
+
+  it("of a release names the published image, unless the values name another", () =>
+    inTemporaryDirectory(async (directory) => {
+      const packed = join(directory, "chart.tgz");
+      await packChart(packed, "ghcr.io/owner/relight");
+      const imageOf = (values: object): string | undefined =>
+        /"image":"(.*?)"/.exec(JSON.stringify(render(values, packed)))?.[1];
+      assert.equal(imageOf({}), `ghcr.io/owner/relight:${version}`);
+      assert.equal(imageOf({ image: { repository: "r.example.com/mine" } }), `r.example.com/mine:${version}`);
+      assert.equal(imageOf({ image: { registry: "r.example.com" } }), `r.example.com/relight:${version}`);
+      assert.equal(imageOf({ global: { image: { registry: "r.example.com" } } }), `r.example.com/relight:${version}`);
+    }));
 
   it("works as a subchart, with the global values of the nats chart", () =>
     inTemporaryDirectory(async (parent) => {

@@ -1,5 +1,6 @@
 // npm run release: makes all files of a release in build/, and uses the program and the npm package for the main job.
 //   -- --try   builds nothing, and uses this system's program that is in build/
+// $RELIGHT_IMAGE is the name under which the image will be published, without a tag. The chart then uses that image.
 
 import { chmod, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { buildPackages } from "../binary/build-packages.ts";
 import { ownTarget, programSuffix, targets } from "../binary/node-programs.ts";
 import { root } from "../project-root.ts";
 import { tryMainJob } from "./main-job.ts";
+import { packChart } from "./pack-chart.ts";
 
 const { values: flags } = parseArgs({ options: { try: { type: "boolean" } } });
 const output = join(root, "build");
@@ -33,7 +35,7 @@ async function build(): Promise<void> {
   }
   await step("packing the npm package", () => run("npm", ["pack", "--pack-destination", output]));
   const chart = join(output, `relight-chart-${version}.tgz`);
-  await step("packing the chart", () => run("tar", ["-czf", chart, "relight"], join(root, "deploy", "helm")));
+  await step("packing the chart", () => packChart(chart, process.env.RELIGHT_IMAGE));
   await writeChecksums(output);
 }
 

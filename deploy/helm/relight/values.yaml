@@ -22,7 +22,8 @@ namespaceOverride: ""
 image:
   # Stands before `repository`. Default: global.image.registry.
   registry: ""
-  # Made with deploy/docker/Dockerfile.
+  # Without a registry, `relight` stands for the published image in the chart of a release: see `helm show chart`.
+  # The chart in the source tree needs an image of yours, made with deploy/docker/Dockerfile.
   repository: relight
   # Default: the chart's appVersion.
   tag: ""

@@ -24,8 +24,15 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{- define "relight.image" -}}
 {{- $image := .Values.image -}}
-{{- with $image.registry | default ((.Values.global).image).registry }}{{ . }}/{{ end -}}
-{{- $image.repository }}{{ if $image.digest }}@{{ $image.digest }}{{ else }}:{{ $image.tag | default .Chart.AppVersion }}{{ end -}}
+{{- $registry := $image.registry | default ((.Values.global).image).registry -}}
+{{- $name := $image.repository -}}
+{{- if $registry -}}
+  {{- $name = printf "%s/%s" $registry $name -}}
+{{- else if eq $name "relight" -}}
+  {{- /* The chart of a release knows where the image of that release is. */ -}}
+  {{- $name = index (.Chart.Annotations | default dict) "relight/image" | default $name -}}
+{{- end -}}
+{{- $name }}{{ if $image.digest }}@{{ $image.digest }}{{ else }}:{{ $image.tag | default .Chart.AppVersion }}{{ end -}}
 {{- end }}
 
 {{- /* Joins a list of maps into one whose values are strings. The last map wins. */}}
