@@ -38,7 +38,7 @@ export function registerClusterWatch(parent: Command): void {
         "remembers what streams hold, so that backups can be compared with that when a server dies.\n" +
         "With --auto it replaces a dead server by itself, and does nothing else. It does so only when it saw that one server die and\n" +
         "nothing else is wrong, every stream on it has its quorum, another server can take each replica, and a fresh backup has every\n" +
-        "stream that was only there. Otherwise it proposes the steps, with the reasons. See docs/cluster-watch.md.",
+        "stream that was only there. Otherwise it proposes the steps, with the reasons. See docs/clusters.md.",
     )
     .addOption(flagOption("interval"))
     .addOption(flagOption("auto"))
