@@ -14,4 +14,18 @@ if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
   systemctl try-restart relight-agent.service || true
 fi
-[ -e /etc/relight/relight.yaml ] || echo "To begin: sudo -u relight relight setup"
+units="relight-agent.service relight-backup.timer"
+# before-removal.sh has noted which units it disabled.
+for unit in $units; do
+  [ -e /etc/relight/relight.yaml ] && grep -qsxF "$unit" /var/lib/relight.enabled-units || continue
+  systemctl --quiet enable "$unit" && echo "relight: $unit is enabled again, as before the removal" || continue
+  [ ! -d /run/systemd/system ] || systemctl start "$unit" || true
+done
+rm -f /var/lib/relight.enabled-units
+if [ ! -e /etc/relight/relight.yaml ]; then
+  echo "To begin: sudo -u relight relight setup"
+  echo "The manual is in /usr/share/doc/relight/docs."
+elif command -v systemctl >/dev/null && ! systemctl is-enabled $units 2>/dev/null | grep -qx enabled; then
+  echo "relight: /etc/relight/relight.yaml exists, but the agent is not enabled, so it makes no backups."
+  echo "To start it: sudo systemctl enable --now relight-agent"
+fi

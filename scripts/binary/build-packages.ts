@@ -11,8 +11,10 @@ import { serverCache } from "../../src/drill/servers/server-cache.ts";
 import { onPath } from "../../test/support/on-path.ts";
 import { root } from "../project-root.ts";
 import { fetchServer } from "./fetch-server.ts";
+import { manualFiles } from "./manual-files.ts";
 
 const nfpmVersion = "2.43.4";
+const documents = "/usr/share/doc/relight";
 
 export interface PackageRequest {
   readonly arch: Machine["arch"];
@@ -59,12 +61,15 @@ async function contentsOf({ arch, program }: PackageRequest, scratch: string): P
     "relight-backup.timer",
     "relight-.service.d/hardening.conf",
   ];
+  const manual = manualFiles();
   // An rpm removes only the directories that it names.
-  const directories = [dirname(packagedServers), packagedServers, servers, "/usr/share/doc/relight"];
+  const ofManual = new Set(manual.map((path) => dirname(`${documents}/${path}`)));
+  const directories = [dirname(packagedServers), packagedServers, servers, ...ofManual];
   return [
     ...[...directories, `${dirname(packagedUnit)}/relight-.service.d`].map((dst) => ({ dst, type: "dir" })),
     file(program, "/usr/bin/relight", 0o755),
-    file(join(dirname(program), "LICENSES.txt"), "/usr/share/doc/relight/copyright"),
+    file(join(dirname(program), "LICENSES.txt"), `${documents}/copyright`),
+    ...manual.map((path) => file(join(root, path), `${documents}/${path}`)),
     file(server, `${servers}/nats-server`, 0o755),
     await written(notice + (await readFile(join(root, "LICENSE"), "utf8")), `${servers}/LICENSE`),
     ...units.map((name) => file(join(root, "deploy", "systemd", name), `${dirname(packagedUnit)}/${name}`)),
@@ -77,6 +82,7 @@ async function contentsOf({ arch, program }: PackageRequest, scratch: string): P
 
 function describe(arch: Machine["arch"], version: string, contents: readonly object[]): object {
   const script = (name: string): string => join(root, "deploy", "packages", `${name}.sh`);
+  const scripts = { postinstall: script("after-install"), preremove: script("before-removal") };
   return {
     name: "relight",
     arch: arch === "x64" ? "amd64" : arch,
@@ -86,11 +92,14 @@ function describe(arch: Machine["arch"], version: string, contents: readonly obj
     description: "Disaster recovery for NATS JetStream",
     license: "Apache-2.0",
     contents,
-    scripts: { postinstall: script("after-install"), preremove: script("before-removal") },
+    scripts,
     // The name of the host that builds it is nobody's business.
     rpm: { buildhost: "localhost" },
     overrides: {
-      deb: { depends: ["libc6 (>= 2.28)", "libstdc++6", "libatomic1", "passwd"] },
+      deb: {
+        depends: ["libc6 (>= 2.28)", "libstdc++6", "libatomic1", "passwd"],
+        scripts: { ...scripts, postremove: script("after-removal") },
+      },
       rpm: { depends: ["glibc >= 2.28", "libstdc++", "libatomic", "shadow-utils", "grep"] },
     },
   };

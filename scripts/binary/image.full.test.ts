@@ -1,7 +1,7 @@
 // Needs no Docker: it writes the files of the image into a directory, and gives them the variables of the Dockerfile.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { access, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -23,6 +23,8 @@ describe("the files of the image, without any source of servers", () => {
     relight = bareCommand("relight", top, env);
   });
   after(() => rm(top, { recursive: true, force: true }));
+
+  it("have the manual", () => access(join(top, "usr/local/share/doc/relight/docs/web.md")));
 
   // The image lacks the last one, and has another patch in its place.
   for (const version of [...Object.keys(pinnedVersions), "2.14.0"]) {

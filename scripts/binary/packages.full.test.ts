@@ -10,6 +10,7 @@ import { BootedDebian } from "../../test/support/systems/booted-debian.ts";
 import { lacking, run } from "../../test/support/systems/debian-root.ts";
 import { binary } from "./bare-command.ts";
 import { buildPackages } from "./build-packages.ts";
+import { manualFiles } from "./manual-files.ts";
 
 /** Speaks the protocol of NATS, because that Debian has no client. */
 const send = (...messages: readonly (readonly [subject: string, payload: string])[]): string => {
@@ -22,6 +23,7 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
   let packages: readonly Readonly<Record<"deb" | "rpm", string>>[];
   const agentPid = async (): Promise<string> =>
     (await debian.succeed("systemctl show -P MainPID relight-agent")).trim();
+  const install = (): Promise<string> => debian.succeed(`dpkg -i ${basename(packages[1]?.deb ?? "")}`);
   const journal = (): Promise<string> => debian.succeed("journalctl -u relight-agent -o cat");
 
   before(async () => {
@@ -70,11 +72,30 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
     await eventually(async () => assert.match(await journal(), /stopping.*web UI is at/s), 500);
   });
 
+  it("a new installation after a removal starts the agent again", async () => {
+    await debian.succeed("dpkg --remove relight");
+    assert.equal(await agentPid(), "0");
+    assert.match(await install(), /relight-agent\.service is enabled again/);
+    assert.notEqual(await agentPid(), "0");
+    const states = await debian.succeed("systemctl is-enabled relight-agent relight-backup.timer");
+    assert.equal(states, "enabled\ndisabled\n");
+  });
+
+  it("has the manual", () => debian.succeed(`cd /usr/share/doc/relight; ls ${manualFiles().join(" ")}`).then(() => {}));
+
   it("a purge stops the agent, and keeps the configuration, the password and the backups", async () => {
     const kept = "cat /etc/relight/relight.yaml /etc/relight/password /srv/backups/config";
     const before = await debian.succeed(kept);
     await debian.succeed("dpkg --purge relight; test ! -e /usr/bin/relight; test ! -e /usr/lib/relight");
     assert.deepEqual([await agentPid(), await debian.succeed(kept)], ["0", before]);
+  });
+
+  it("a new installation after a purge says how to start the agent", async () => {
+    const [, command = ""] = /the agent is not enabled.*\nTo start it: (.*)/.exec(await install()) ?? assert.fail();
+    assert.equal(await agentPid(), "0");
+    await debian.succeed(command);
+    assert.notEqual(await agentPid(), "0");
+    assert.doesNotMatch(await install(), /enabled/);
   });
 
   it("the rpm has the same files and scripts", async () => {
