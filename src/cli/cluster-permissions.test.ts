@@ -21,7 +21,7 @@ const users = rows.flatMap(({ subjects: [account = [], system = []] }, row) => [
   })),
 ]);
 
-describe("docs/permissions.md: two users with only the permissions of a row about clusters", () => {
+describe("docs/design/permissions.md: two users with only the permissions of a row about clusters", () => {
   let cluster: LocalCluster;
   const login = (user: string): string => cluster.url.replaceAll("//", `//${user}:x@`);
   before(async () => {

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import {
   type DocumentedPermission,
   documentedPermissions,
+  exampleUser,
   inbox,
   restricted,
 } from "../../test/support/documented-permissions.ts";
@@ -12,9 +14,19 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
+import { isAllowed, userPermissions } from "../jetstream/accounts/user-permissions.ts";
 import type { Session } from "../jetstream/session.ts";
 
-const rows = documentedPermissions(1);
+/** Adds what a row leaves out. Each word in capitals stands for a directory or a repository that the test prepares. */
+const completed = (command: string): string =>
+  command
+    .replace(/^backup$/, "$& -r REPOSITORY")
+    .replace(/^(?:check|verify|restore)\b.*/, "$& -r FILLED")
+    .replace(/^undo .*/, "$& -r PURGED --yes")
+    .replace("stream restore DIR", "stream restore BACKUP")
+    .replace("account restore DIR", "account restore ALL");
+
+const rows = documentedPermissions(1).map((row) => ({ ...row, command: completed(row.command) }));
 /** The long suite tests a user without each single subject. The short one tests only those for transferring data. */
 const takesAway = ({ command }: DocumentedPermission, subject: string): boolean =>
   process.env.RELIGHT_LONG === "1" ||
@@ -35,7 +47,26 @@ const users = rows.flatMap((documented, row) => {
   ];
 });
 
-describe("docs/permissions.md: a user with only the permissions of a row", () => {
+describe("docs/permissions.md: the users of the examples", () => {
+  const lacking = (user: string, subjects: readonly string[]): readonly string[] =>
+    subjects.filter((subject) => !isAllowed(subject, { allow: exampleUser(user).publish }));
+  const everyRow = [...rows, ...documentedPermissions(2)];
+
+  it("backup may do what a reading command and an issued user do, and change no stream", () => {
+    const reading = everyRow.filter(({ command }) => !/restore|undo|step-down/.test(command));
+    const issued = userPermissions({ purpose: "backup", domain: null }).publish;
+    assert.deepEqual(lacking("backup", [...reading.flatMap(({ subjects }) => subjects[0] ?? []), ...issued]), []);
+    const changes = ["UPDATE", "PURGE", "DELETE", "RESTORE"].map((verb) => `$JS.API.STREAM.${verb}.ORDERS`);
+    assert.deepEqual(lacking("backup", changes), changes);
+  });
+
+  it("restore and monitor may do what the rows need", () => {
+    const needed = (user: number): readonly string[] => everyRow.flatMap(({ subjects }) => subjects[user] ?? []);
+    assert.deepEqual([...lacking("restore", needed(0)), ...lacking("monitor", needed(1))], []);
+  });
+});
+
+describe("the pages on permissions: a user with only the documented permissions", () => {
   let server: LocalServer;
   let admin: Session;
   let home: string;
@@ -46,6 +77,14 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
 
   before(async () => {
     const restrictedUsers = users.map(({ name, subjects }) => restricted(name, subjects));
+    for (const user of ["backup", "restore"]) {
+      const { publish: allow, subscribe } = exampleUser(user);
+      restrictedUsers.push({
+        user,
+        password: "x",
+        permissions: { publish: { allow }, subscribe: { allow: subscribe } },
+      });
+    }
     server = await LocalServer.start({
       version: "2.15",
       accounts: [{ name: "APP", users: [{ user: "admin", password: "x" }, ...restrictedUsers] }],
@@ -133,4 +172,20 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
       assert.ok((run.stdout + run.stderr).includes(`may not publish to "${family}`), run.stdout + run.stderr);
     });
   }
+
+  it("the users of the examples back up and undo, and the server refuses them nothing", async () => {
+    if (await admin.api.findStream("ORDERS")) await admin.api.deleteStream("ORDERS");
+    await makeStream();
+    const repository = await makeRepository("REPOSITORY", "examples");
+    const runAs = async (user: string, ...args: readonly string[]): Promise<void> => {
+      const run = await runRelight(home, [...args, "-r", repository, "--server", login(user)]);
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+    };
+    const logged = readFileSync(server.logPath, "utf8").length;
+    await runAs("backup", "backup");
+    await purgeStream(admin.api.connection, "ORDERS");
+    await runAs("restore", "undo", "ORDERS", "--yes");
+    assert.equal((await admin.api.streamInfo("ORDERS")).state.messages, 750);
+    assert.doesNotMatch(readFileSync(server.logPath, "utf8").slice(logged), /Violation/);
+  });
 });

@@ -14,8 +14,8 @@ import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { RestoreResultJson } from "../results/restore-result-json.ts";
 
-/** The subjects in the table of docs/permissions.md. None of them deletes or updates a stream. */
-const documented = (/## Buckets and object stores[^#]*/.exec(readProjectFile("docs/permissions.md"))?.[0] ?? "")
+/** The subjects in the table of docs/design/permissions.md. None of them deletes or updates a stream. */
+const documented = (/## Buckets and object stores[^#]*/.exec(readProjectFile("docs/design/permissions.md"))?.[0] ?? "")
   .split("\n")
   .filter((line) => line.startsWith("|"))
   .flatMap((line) => [...line.matchAll(/`(\$[^`]+)`/g)].map(([, subject = ""]) => subject));

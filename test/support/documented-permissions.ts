@@ -1,7 +1,8 @@
+import assert from "node:assert/strict";
 import type { UserConfig } from "../../src/drill/servers/server-config.ts";
 import { readProjectFile } from "./documented-rules.ts";
 
-/** A row of docs/permissions.md: a command, and the subjects that each of its users may publish to. */
+/** A row of a page on permissions: a command, and the subjects that each of its users may publish to. */
 export interface DocumentedPermission {
   readonly command: string;
   readonly subjects: readonly (readonly string[])[];
@@ -9,12 +10,26 @@ export interface DocumentedPermission {
 
 /** The rows about commands with this number of users. */
 export function documentedPermissions(users: number): readonly DocumentedPermission[] {
-  const lines = readProjectFile("docs/permissions.md").split("\n");
+  const pages = ["docs/design/permissions.md", "docs/permissions.md"];
+  const lines = pages.flatMap((page) => readProjectFile(page).split("\n"));
   return lines.flatMap((line) => {
     const [, command = "", rest = ""] = /^\| `([a-z][^`]+)` \| (.*) \|$/.exec(line) ?? [];
     const subjects = rest.split(" | ").map((cell) => [...cell.matchAll(/`(\$[^`]+)`/g)].map(([, one = ""]) => one));
     return command !== "" && subjects.length === users ? [{ command, subjects }] : [];
   });
+}
+
+/** The subjects of a user in the examples of docs/permissions.md. */
+export function exampleUser(user: string): Readonly<Record<"publish" | "subscribe", readonly string[]>> {
+  const example = readProjectFile("docs/permissions.md")
+    .split("```")
+    .find((block) => block.includes(`user: ${user},`));
+  const listed = (key: string): readonly string[] => {
+    const [, list] = new RegExp(`${key}: \\[([^\\]]+)`).exec(example ?? "") ?? [];
+    assert.ok(list, `the example of ${user} has no ${key}`);
+    return [...list.matchAll(/"([^"]+)"/g)].map(([, subject = ""]) => subject);
+  };
+  return { publish: listed("publish"), subscribe: listed("subscribe") };
 }
 
 /** The prefix of the inboxes that restricted users may listen to. */

@@ -1,7 +1,7 @@
 import { advisorySubjects } from "../advisory-subjects.ts";
 import type { SubjectRule } from "../landing.ts";
 
-/** What a session is for. It decides what an issued user may do: see docs/permissions.md. */
+/** What a session is for. It decides what an issued user may do: see docs/design/permissions.md. */
 export type Purpose = "backup" | "restore" | "recovery";
 
 export interface UserNeeds {
