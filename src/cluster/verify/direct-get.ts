@@ -42,7 +42,9 @@ export async function directGet(options: DirectGetOptions): Promise<DirectAnswer
   let bytes = 0;
   let foreign = false;
   const asked = `${prefix}.DIRECT.GET.${stream}`;
-  using listening = new Listening(connection, { subject: `${inbox}.*`, asked }, receive, options);
+  // A server of 2.15 refuses the request if the user may not publish its trace.
+  const published = [asked, `${inbox}.trace`];
+  using listening = new Listening(connection, { subject: `${inbox}.*`, published }, receive, options);
 
   function receive(message: Msg): void {
     const code = message.headers?.code ?? 0;

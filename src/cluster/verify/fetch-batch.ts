@@ -26,7 +26,7 @@ export async function fetchBatch(consumer: AimedConsumer, options: FetchOptions)
   let bytes = 0;
   const inbox = createInbox(inboxPrefix);
   const subject = `${prefix}.CONSUMER.MSG.NEXT.${consumer.stream}.${consumer.name}`;
-  using listening = new Listening(connection, { subject: inbox, asked: subject }, receive, options);
+  using listening = new Listening(connection, { subject: inbox, published: [subject] }, receive, options);
 
   function receive(message: Msg): void {
     const delivery = parseDelivery(message.reply ?? "");
@@ -87,8 +87,8 @@ export interface ListeningOptions extends Context {
 }
 
 /**
- * Receives the answers to one request to `asked`. Ends when the caller says so, when nobody is left to answer, or after
- * too much silence. `ended` rejects with PERMISSION_DENIED if the user may not send the request.
+ * Receives the answers to one request. Ends when the caller says so, when nobody is left to answer, or after
+ * too much silence. `ended` rejects with PERMISSION_DENIED if the user may not publish to a subject in `published`.
  */
 export class Listening implements Disposable {
   readonly ended: Promise<Fetched["end"]>;
@@ -100,7 +100,7 @@ export class Listening implements Disposable {
 
   constructor(
     connection: NatsConnection,
-    { subject, asked }: { readonly subject: string; readonly asked: string },
+    { subject, published }: { readonly subject: string; readonly published: readonly string[] },
     receive: (message: Msg) => void,
     { silenceMs, signal, clock }: ListeningOptions,
   ) {
@@ -109,7 +109,7 @@ export class Listening implements Disposable {
     this.end = resolve;
     // Otherwise the silence would look like damage in the store.
     this.#refusals = onRefusedPublish(connection, (refused) => {
-      if (refused === asked) reject(permissionDenied({ operation: "publish", subject: asked }));
+      if (published.includes(refused)) reject(permissionDenied({ operation: "publish", subject: refused }));
     });
     this.#subscription = connection.subscribe(subject, {
       callback: (error, message) => {
