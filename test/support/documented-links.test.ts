@@ -52,6 +52,15 @@ describe("links and paths in the documentation", () => {
     assert.deepEqual(missing, []);
   });
 
+  it("the manual for users does not send them to the design pages", () => {
+    const isForUsers = (page: string): boolean =>
+      /^docs\/(?!design\/|README|contributing|architecture|dependencies)/.test(page);
+    assert.deepEqual(
+      links.filter(({ from, path }) => isForUsers(from) && path.startsWith("docs/design/")),
+      [],
+    );
+  });
+
   it("links lead from the README to every page below docs/", () => {
     const reached = new Set(["README.md"]);
     for (const page of reached) {

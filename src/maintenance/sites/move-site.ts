@@ -148,7 +148,8 @@ async function doubtOf(repository: Repository, { site, holders, isRefuted }: Mov
   // Whoever answers a claim has read what speaks against it.
   if (holders.some(({ question }) => question?.kind === "claim" && question.site === site.id)) return undefined;
   const named = holders.filter(({ isNamed }) => isNamed).map(({ name }) => name);
-  if (named.length > 0) return `These servers are site ${nameList(named)}, whose backups would end.`;
+  if (named.length > 0)
+    return `These servers are site ${nameList(named)}, which would keep its snapshots but get no new ones.`;
   if (isRefuted) return `These servers had other streams while ${site.name} was backed up, or it has left them.`;
   const [holder] = holders;
   if (holder === undefined || (await mayHaveMoved(repository, site, { site: holder, refuted: [] }))) return undefined;

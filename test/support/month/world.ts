@@ -132,7 +132,7 @@ export class World implements AsyncDisposable {
     await this.client.api("INFO");
   }
 
-  /** After any restore, a server of 2.10.26 may call a replica that works unhealthy: see docs/limits.md. */
+  /** After any restore, a server of 2.10.26 may call a replica that works unhealthy: see docs/design/cluster-plan.md. */
   async ready(): Promise<void> {
     await eventually(() =>
       this.cluster?.ready(20_000).catch((error: Error) => assert.match(error.message, /monitor goroutine not running/)),

@@ -48,7 +48,7 @@ async function replace(scene: RecoveryScene, server: string): Promise<void> {
     dryRun: false,
     tool: "relight test",
   });
-  // The leaders of 2.9 may step down until their next snapshot: see docs/limits.md.
+  // The leaders of 2.9 may step down until their next snapshot: see docs/design/cluster-plan.md.
   if (scene.cluster.version.startsWith("2.9.") && outcome.record?.error?.code === "STEP_UNVERIFIED") {
     return await scene.cluster.ready(waitTimeoutMs);
   }
