@@ -41,7 +41,7 @@ export const repositoryFlags = {
     name: "--as-of",
     value: "<time>",
     type: "time",
-    help: "read a versioned S3 bucket as it was at this time, e.g. before it was emptied",
+    help: "read a versioned bucket as it was at this time, e.g. before it was emptied",
   },
   siteOrItsServers: {
     name: "--site",
