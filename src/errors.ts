@@ -184,6 +184,11 @@ const entries = {
     meaning: "The archive is truncated or damaged.",
     hint: "Use another backup. To see what of this one is readable, run relight archive verify; to save that part, relight archive convert --salvage.",
   },
+  ARCHIVE_UNSUPPORTED: {
+    exit: ExitCode.failed,
+    meaning: "The archive has a format that this release cannot read. A newer nats-server has probably written it.",
+    hint: "Keep this backup, and upgrade Relight. Until then, restore it with the nats CLI to the server version that made it.",
+  },
   BACKUP_NOT_FOUND: {
     exit: ExitCode.failed,
     meaning: "The path has no backup that Relight can read.",

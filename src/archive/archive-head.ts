@@ -50,8 +50,8 @@ export function archiveHead(archive: string, readConsumers: true | "positions" =
       return !done;
     });
   } catch (error) {
-    // Ignore the damage: it is reported when the whole archive is read.
-    if (!isRelightError(error, "ARCHIVE_DAMAGED", "SNAPSHOT_INCOMPLETE")) throw error;
+    // These are reported when the whole archive is read.
+    if (!isRelightError(error, "ARCHIVE_DAMAGED", "ARCHIVE_UNSUPPORTED", "SNAPSHOT_INCOMPLETE")) throw error;
     return { stream, consumers: [] };
   }
   return { stream, state, consumers };

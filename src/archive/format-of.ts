@@ -6,13 +6,15 @@ import { natsarcMagic } from "../formats/natsarc/entry-head.ts";
 import { firstLiteral } from "../formats/s2/first-literal.ts";
 import { fileSystemError } from "../system/files/staged-directory.ts";
 
-/** Detects the format from the first bytes of an archive, whatever its name. Throws ARCHIVE_DAMAGED, FILE_SYSTEM. */
+/** Detects the format from the first bytes of an archive, whatever its name. Throws ARCHIVE_DAMAGED, ARCHIVE_UNSUPPORTED, FILE_SYSTEM. */
 export function formatOf(path: string): "v1" | "v2" {
   let format: "v1" | "v2" | undefined;
   readFrom(path, (bytes) => {
     // Fast path: a v2 archive starts with a magic number, which is stored uncompressed in the first block.
     const begin = new TextDecoder("latin1").decode(firstLiteral(bytes, natsarcMagic.length));
-    if (begin.length === natsarcMagic.length) format = begin === natsarcMagic ? "v2" : "v1";
+    if (begin === natsarcMagic) format = "v2";
+    // No checksum has been verified here, so only the decoder can tell a newer magic from a damaged one.
+    else if (begin.length === natsarcMagic.length && !begin.startsWith("NATS")) format = "v1";
     return false;
   });
   return format ?? archiveFormat((take) => readFrom(path, take), Kernels.create());

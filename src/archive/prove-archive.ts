@@ -138,8 +138,9 @@ export function noConfiguration({ path }: StoredStream): RelightError {
 /** Adds the name of the file to an error of the decoder. */
 export function namingFile(stored: StoredStream, error: unknown): unknown {
   if (!(error instanceof RelightError) || error.message.startsWith(stored.archive)) return error;
-  if (error.code !== "ARCHIVE_DAMAGED" && error.code !== "SNAPSHOT_INCOMPLETE") return error;
-  return new RelightError("ARCHIVE_DAMAGED", `${stored.archive}: ${error.message}`, {
+  const code = error.code === "SNAPSHOT_INCOMPLETE" ? "ARCHIVE_DAMAGED" : error.code;
+  if (code !== "ARCHIVE_DAMAGED" && code !== "ARCHIVE_UNSUPPORTED") return error;
+  return new RelightError(code, `${stored.archive}: ${error.message}`, {
     cause: error,
     context: { ...error.context, path: stored.archive },
   });

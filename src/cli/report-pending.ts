@@ -1,4 +1,5 @@
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
+import { newerServerNotice } from "../jetstream/known-servers.ts";
 import type { PendingRestore } from "../restore/journal/pending/pending-restore.ts";
 import type {
   FoundNote,
@@ -6,10 +7,15 @@ import type {
   PendingRestoresOptions,
 } from "../restore/journal/pending/pending-restores.ts";
 import { countText } from "../text/text.ts";
-import { printMessage, terminalText } from "./output/print-text.ts";
+import { printMessage, terminalText, warnOnce } from "./output/print-text.ts";
 
-/** Looks for streams that killed restores have not brought back to an account, and reports them on stderr. */
+/**
+ * Reports on stderr what a person must know before any work in an account: a server that is newer than Relight, and
+ * streams that killed restores have not brought back.
+ */
 export async function reportPending(api: JetStreamApi, options: PendingRestoresOptions = {}): Promise<PendingRestores> {
+  const newer = newerServerNotice(api.serverVersion);
+  if (newer) warnOnce(`${newer.text}. ${newer.hint}`);
   const { PendingRestores } = await import("../restore/journal/pending/pending-restores.ts");
   const { defaultNotesDirectory } = await import("../restore/journal/pending/note-files.ts");
   const notes = await PendingRestores.open(api, { registry: defaultNotesDirectory(), onNote: announce, ...options });

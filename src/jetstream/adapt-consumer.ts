@@ -1,6 +1,7 @@
 import { subjectsOverlap } from "../formats/subjects/subject-pattern.ts";
 import type { AccountLimits, StreamConfig } from "./api-types.ts";
-import { unknownConsumerFields } from "./config-fields.ts";
+import { filterConsumerConfig } from "./config-fields.ts";
+import { isNewerThanKnown } from "./known-servers.ts";
 import { removesAcknowledged } from "./limit-of.ts";
 import { isAtLeast, type ServerVersion } from "./server-version.ts";
 
@@ -39,6 +40,14 @@ const unlimited = 2 ** 31 - 1;
 /** Source: nats-server server/client.go (`isReservedDestination`). */
 const reserved = /^(_R_\.|_GR_\.|\$JS\.(API|ACK|FC|SNAPSHOT|EVENT|[^.]+\.API)(\.|$))/;
 
+/** The policies that known servers have. Source: nats-server server/consumer.go. */
+const policies: Readonly<Record<string, readonly string[]>> = {
+  deliver_policy: ["all", "last", "new", "by_start_sequence", "by_start_time", "last_per_subject", "undefined"],
+  ack_policy: ["all", "explicit", "flow_control"],
+  replay_policy: ["instant", "original"],
+  priority_policy: ["overflow", "pinned_client", "prioritized"],
+};
+
 /** Maximum number of deliveries; -1 means unlimited. */
 const deliveries = ({ max_deliver }: Fields): number => (number(max_deliver) > 0 ? number(max_deliver) : -1);
 
@@ -53,6 +62,13 @@ const lowestLimit = ({ stream, limits }: ConsumerHome): number => {
  * tag.
  */
 const rules: readonly ConsumerRule[] = [
+  ...Object.entries(policies).map(
+    ([field, known]): ConsumerRule => ({
+      broken: (config, { version }) =>
+        !isNewerThanKnown(version) && isSet(config[field]) && !known.includes(String(config[field])),
+      text: (config, { version }) => `nats-server ${version.text} does not know the ${field} "${config[field]}"`,
+    }),
+  ),
   {
     broken: ({ backoff }, home) => !before(home, 12) && list(backoff).some((step) => number(step) < 0),
     text: (_, { version }) => `negative steps of backoff are left out, as nats-server ${version.text} refuses them`,
@@ -161,10 +177,10 @@ const rules: readonly ConsumerRule[] = [
 
 /** Adapts a consumer's configuration to its future server, stream and account. Pure. */
 export function adaptConsumer(config: Fields, home: ConsumerHome): AdaptedConsumer {
-  const fields: Record<string, unknown> = {};
+  const filtered = filterConsumerConfig(config, home.version);
+  const fields: Record<string, unknown> = { ...filtered.fields };
   const notes: string[] = [];
-  for (const field of unknownConsumerFields(config, home.version)) {
-    fields[field] = null;
+  for (const field of filtered.dropped) {
     const filters = list(config.filter_subjects);
     if (field === "filter_subjects" && filters.length === 1) {
       fields.filter_subject = filters[0];

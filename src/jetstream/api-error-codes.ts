@@ -10,6 +10,7 @@ export const ApiErrorCode = {
   streamsLimit: 10027,
   consumersLimit: 10026,
   maxBytesRequired: 10113,
+  invalidJson: 10025,
   invalidStreamConfig: 10052,
   streamNotFound: 10059,
   streamNotAssigned: 10048,

@@ -1,4 +1,5 @@
 import type { StreamConfig } from "./api-types.ts";
+import { isNewerThanKnown, newestKnown } from "./known-servers.ts";
 import { isAtLeast, type ServerVersion } from "./server-version.ts";
 
 /** Which StreamConfig fields each server version knows (nats-server `server/stream.go`, by tag). */
@@ -16,19 +17,44 @@ const fieldsAddedIn: readonly (readonly [minor: number, patch: number, fields: r
   [14, 0, ["allow_batched"]],
 ];
 
-/** The same for a mirror or source. */
-const sourceFieldsAddedIn: typeof fieldsAddedIn = [
+const origin: typeof fieldsAddedIn = [
   [9, 0, ["name", "opt_start_seq", "opt_start_time", "filter_subject", "external"]],
   [10, 0, ["subject_transforms"]],
   [14, 0, ["consumer"]],
 ];
+const transform: typeof fieldsAddedIn = [[9, 0, ["src", "dest"]]];
 
-/** Fields of a consumer's configuration that came after 2.9 (nats-server `server/consumer.go`, by tag). */
+/** The same for the objects inside a configuration, by the name of the field that has one or a list of them. */
+const innerFieldsAddedIn: ReadonlyMap<string, typeof fieldsAddedIn> = new Map([
+  ["mirror", origin],
+  ["sources", origin],
+  ["external", [[9, 0, ["api", "deliver"]]]],
+  ["consumer", [[9, 0, ["name", "deliver_subject"]]]],
+  ["subject_transform", transform],
+  ["subject_transforms", transform],
+  ["placement", [[9, 0, ["cluster", "tags", "preferred"]]]],
+  ["republish", [[9, 0, ["src", "dest", "headers_only"]]]],
+  ["consumer_limits", [[9, 0, ["inactive_threshold", "max_ack_pending"]]]],
+]);
+
+/** The same for a consumer's configuration (nats-server `server/consumer.go`, by tag). */
 const consumerFieldsAddedIn: typeof fieldsAddedIn = [
+  [
+    9,
+    0,
+    "durable_name name description deliver_policy opt_start_seq opt_start_time ack_policy ack_wait max_deliver backoff filter_subject replay_policy rate_limit_bps sample_freq max_waiting max_ack_pending idle_heartbeat flow_control headers_only max_batch max_expires max_bytes deliver_subject deliver_group inactive_threshold num_replicas mem_storage direct".split(
+      " ",
+    ),
+  ],
   [10, 0, ["filter_subjects", "metadata"]],
   [11, 0, ["pause_until", "priority_groups", "priority_policy", "priority_timeout"]],
   [14, 0, ["sourcing"]],
 ];
+
+/** Servers dropped this field together with stream templates. */
+const retiredField = "template_owner";
+
+type Fields = { readonly [key: string]: unknown };
 
 export interface FilteredConfig {
   readonly config: StreamConfig;
@@ -57,58 +83,56 @@ const isEmpty = (value: unknown): boolean =>
  * servers newer than this table. Metadata that the server writes (`_nats.*`) is removed.
  */
 export function filterStreamConfig(config: StreamConfig, version: ServerVersion): FilteredConfig {
-  // Servers dropped "template_owner" together with stream templates.
-  const { out, dropped } = knownFields(withoutServersMetadata(config), version, fieldsAddedIn, ["template_owner"]);
-  const source = (field: string, value: unknown): unknown => {
-    const inside = knownFields(value as object, version, sourceFieldsAddedIn);
-    dropped.push(...inside.dropped.map((name) => `${field}.${name}`).filter((name) => !dropped.includes(name)));
-    return inside.out;
+  const dropped = new Set<string>();
+  const filter = (value: unknown, addedIn: typeof fieldsAddedIn | undefined, path: string): unknown => {
+    if (addedIn === undefined || typeof value !== "object" || value === null) return value;
+    if (Array.isArray(value)) return value.map((one) => filter(one, addedIn, path));
+    const kept: Record<string, unknown> = {};
+    for (const [field, inner] of Object.entries(value)) {
+      if (knows(version, addedIn, field))
+        kept[field] = filter(inner, innerFieldsAddedIn.get(field), `${path}${field}.`);
+      else if (!isEmpty(inner)) dropped.add(path + field);
+    }
+    return kept;
   };
-  if (out.mirror) out.mirror = source("mirror", out.mirror);
-  if (Array.isArray(out.sources)) out.sources = out.sources.map((value) => source("sources", value));
-  return { config: out as StreamConfig, dropped };
+  const filtered = filter(withoutServersMetadata(config), fieldsAddedIn, "") as StreamConfig;
+  return { config: filtered, dropped: [...dropped] };
 }
 
-/** Names of the fields with a meaningful value that a server of `version` does not know. */
-export function unknownConsumerFields(
-  config: { readonly [key: string]: unknown },
-  version: ServerVersion,
-): readonly string[] {
-  const late = consumerFieldsAddedIn
-    .filter(([minor, patch]) => !isAtLeast(version, 2, minor, patch))
-    .flatMap(([, , fields]) => fields);
-  const { metadata, ...rest } = withoutServersMetadata(config);
-  return late.filter((field) => !isEmpty(field === "metadata" ? metadata : rest[field]));
+export interface FilteredConsumer {
+  /** Changed fields; null removes a field. */
+  readonly fields: Fields;
+  /** Names of the removed fields that had a meaningful value. */
+  readonly dropped: readonly string[];
 }
 
-function withoutServersMetadata(config: { readonly [key: string]: unknown }): { readonly [key: string]: unknown } {
+/**
+ * The same for a consumer, as changes to its configuration. A server keeps a restored consumer offline if it has a
+ * field of a newer server, even an empty one, or if its metadata asks for a newer API level.
+ */
+export function filterConsumerConfig(config: Fields, version: ServerVersion): FilteredConsumer {
+  const own = withoutServersMetadata(config);
+  const unknown = Object.keys(own).filter((field) => !knows(version, consumerFieldsAddedIn, field));
+  const dropped = unknown.filter((field) => !isEmpty(own[field]));
+  const removed = unknown.filter((field) => dropped.includes(field) || !entryOf(consumerFieldsAddedIn, field));
+  const level = Number((config.metadata as Fields | null | undefined)?.["_nats.req.level"] ?? 0);
+  const asksForMore = level > newestKnown.apiLevel ? !isNewerThanKnown(version) : level > 0 && dropped.length > 0;
+  const metadata = asksForMore ? { metadata: own.metadata ?? null } : {};
+  return { fields: { ...metadata, ...Object.fromEntries(removed.map((field) => [field, null])) }, dropped };
+}
+
+function withoutServersMetadata(config: Fields): Fields {
   const { metadata, ...rest } = config;
   if (!metadata || typeof metadata !== "object") return rest;
   const kept = Object.entries(metadata).filter(([key]) => !key.startsWith("_nats."));
   return kept.length > 0 ? { ...rest, metadata: Object.fromEntries(kept) } : rest;
 }
 
-function knownFields(
-  config: object,
-  version: ServerVersion,
-  addedIn: typeof fieldsAddedIn,
-  gone: readonly string[] = [],
-): { readonly out: Record<string, unknown>; readonly dropped: string[] } {
-  const known = new Set<string>();
-  const listed = new Set<string>();
-  for (const [minor, patch, fields] of addedIn) {
-    for (const field of fields) {
-      listed.add(field);
-      if (isAtLeast(version, 2, minor, patch)) known.add(field);
-    }
-  }
-  // Fields of newer servers are sent only to servers newer than this table.
-  const newest = isAtLeast(version, 2, 15, 4);
-  const out: Record<string, unknown> = {};
-  const dropped: string[] = [];
-  for (const [field, value] of Object.entries(config)) {
-    if (known.has(field) || (newest && !listed.has(field) && !gone.includes(field))) out[field] = value;
-    else if (!isEmpty(value)) dropped.push(field);
-  }
-  return { out, dropped };
+const entryOf = (addedIn: typeof fieldsAddedIn, field: string): (typeof fieldsAddedIn)[number] | undefined =>
+  addedIn.find(([, , fields]) => fields.includes(field));
+
+/** A field that is in no table is from a newer server, so only a newer server may know it. */
+function knows(version: ServerVersion, addedIn: typeof fieldsAddedIn, field: string): boolean {
+  const entry = entryOf(addedIn, field);
+  return entry ? isAtLeast(version, 2, entry[0], entry[1]) : isNewerThanKnown(version) && field !== retiredField;
 }

@@ -24,6 +24,10 @@ const hints: readonly Hint[] = [
       "Nothing is lost. A newer nats-server wrote it, and this version cannot read it. Run that version or a newer one on " +
       "the servers that hold it.",
   },
+  {
+    says: /unknown field/,
+    hint: `This server does not know that setting. Use a newer server, or pass ${Flag.streamConfig} with a configuration that lacks it.`,
+  },
   { codes: [Code.storageExceeded, Code.memoryExceeded, Code.insufficientResources], hint: room },
   { says: /insufficient (storage|memory)? ?resources/i, hint: room },
   {

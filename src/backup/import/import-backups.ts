@@ -105,7 +105,7 @@ class SetImport {
       } catch (error) {
         signal?.throwIfAborted();
         const failure = asRelightError(error);
-        if (failure.code !== "ARCHIVE_DAMAGED" && failure.code !== "BACKUP_INVALID") throw error;
+        if (!["ARCHIVE_DAMAGED", "ARCHIVE_UNSUPPORTED", "BACKUP_INVALID"].includes(failure.code)) throw error;
         failures.push({ path: one.stored.path, error: failure });
       }
     }

@@ -14,6 +14,7 @@ import { type BackupVerdict, judgeBackup } from "./judge-backup.ts";
 import { type ListedConsumers, lacksConsumers, listedConsumers, mustInsertConsumers } from "./listed-consumers.ts";
 import { type ReceivedArchive, type ReceiveOptions, receiveArchive } from "./receive-archive.ts";
 import { streamMovements } from "./stream-movement.ts";
+import { whyNoSnapshots } from "./why-no-snapshots.ts";
 
 export interface TakeOptions extends Omit<ReceiveOptions, "expectedBytes"> {
   /** Maximum number of attempts. Default 4. */
@@ -108,9 +109,10 @@ export async function takeProvenArchive(session: Session, options: TakeOptions, 
         continue;
       }
       busyUntil = undefined;
-      if (noSnapshots === undefined && leaderLacksSnapshots(before, known)) {
-        // The leader cannot make a snapshot: repeat this attempt, but read message by message.
-        noSnapshots = `because its leader is older than nats-server ${session.api.serverVersion.text} and cannot make a snapshot of a stream in memory`;
+      const why = noSnapshots === undefined ? whyNoSnapshots(session.api.serverVersion, before, known) : undefined;
+      if (why !== undefined) {
+        // Repeat this attempt, but read message by message.
+        noSnapshots = why;
         attempt--;
         continue;
       }
@@ -198,13 +200,6 @@ async function waitForStream({ api }: Session, options: TakeOptions, lost: unkno
   } catch (error) {
     throw isAway(error) ? lost : error;
   }
-}
-
-/**
- * During an upgrade, the connected server may support snapshots of streams in memory, but the stream's leader may not.
- */
-function leaderLacksSnapshots({ config }: StreamInfo, error: unknown): boolean {
-  return config.storage === "memory" && isRelightError(error, "SNAPSHOT_UNSUPPORTED") && !error.context.maxPayload;
 }
 
 function isInProgress(error: unknown): boolean {

@@ -74,6 +74,7 @@ const untouched: ReadonlySet<ErrorCode> = new Set([
   "BACKUP_NOT_FOUND",
   "BACKUP_INVALID",
   "ARCHIVE_DAMAGED",
+  "ARCHIVE_UNSUPPORTED",
 ]);
 
 /**

@@ -33,7 +33,7 @@ const passing: ReadonlySet<ErrorCode> = new Set([
 
 /** True for errors that prove that nothing in the cluster was changed. */
 export const isAnswer = ({ code }: Pick<RelightError, "code">): boolean =>
-  code === "RESTORE_REFUSED" || code === "PLAN_OUTDATED" || code === "ARCHIVE_DAMAGED" || code === "FILE_SYSTEM";
+  ["RESTORE_REFUSED", "PLAN_OUTDATED", "ARCHIVE_DAMAGED", "ARCHIVE_UNSUPPORTED", "FILE_SYSTEM"].includes(code);
 
 /** The key of the step's stream. Null if the step is not about a stream. */
 export const streamOfStep = ({ account, stream }: PlanStep["target"]): string | null =>

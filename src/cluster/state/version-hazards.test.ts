@@ -36,6 +36,11 @@ describe("the rules of cluster recovery by server version", () => {
     assert.deepEqual(ids("2.15.1", "2.10.27"), ["membership", "mixed-versions"]);
   });
 
+  it("names a server that is newer than Relight", () => {
+    assert.deepEqual(ids("2.15.9"), []);
+    assert.deepEqual(ids("2.16.0", "2.15.4"), ["newer-server", "mixed-versions"]);
+  });
+
   it("CP-52: uses the most careful rules if no version is known", () => {
     for (const versions of [[], ["unknown"]]) {
       const rules = clusterRules(versions);

@@ -1,3 +1,4 @@
+import { newerServerNotice } from "../../jetstream/known-servers.ts";
 import { isAtLeast, parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 
 /**
@@ -129,6 +130,8 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
       hint: "Change one peer at a time, and wait each time until everything is current.",
     });
   }
+  const newer = parsed.map(newerServerNotice).at(-1);
+  if (newer) hazards.push({ id: "newer-server", ...newer });
   const minors = new Set(parsed.map(({ major, minor }) => `${major}.${minor}`));
   if (minors.size > 1) {
     hazards.push({

@@ -4,6 +4,7 @@ import { natsarcMagic } from "../natsarc/entry-head.ts";
 import { S2Decoder } from "../s2/s2-decoder.ts";
 import { need, type Parsing, Window } from "../window.ts";
 import type { V1Sink, V2Sink } from "./archive-sink.ts";
+import { formatOfMagic } from "./format-of-magic.ts";
 import { WalkContext, type WalkOptions } from "./walk-context.ts";
 import { walkV1 } from "./walk-v1.ts";
 import { walkV2 } from "./walk-v2.ts";
@@ -22,7 +23,7 @@ const maxTarPadding = 9 * 1024;
  * window, whatever the archive's size. All inspecting, reading and converting of archives is based on this.
  *
  * Throws ARCHIVE_DAMAGED as soon as damage is certain (context: `entry`, `offset` in the decoded and `encodedOffset` in
- * the compressed bytes), and SNAPSHOT_INCOMPLETE. After that, every call throws the same error.
+ * the compressed bytes), ARCHIVE_UNSUPPORTED and SNAPSHOT_INCOMPLETE. After that, every call throws the same error.
  */
 export class ArchiveWalk {
   readonly #window: Window;
@@ -141,12 +142,10 @@ export class ArchiveWalk {
 
   *#parse(): Parsing {
     yield* need(this.#window, natsarcMagic.length);
-    const magic = String.fromCharCode(...this.#window.slice(0, natsarcMagic.length));
-    if (magic === natsarcMagic) {
-      this.#format = "v2";
+    this.#format = formatOfMagic(this.#window.slice(0, natsarcMagic.length));
+    if (this.#format === "v2") {
       yield* walkV2(this.#context, this.#sinks.v2());
     } else {
-      this.#format = "v1";
       this.#v1 = this.#sinks.v1();
       yield* walkV1(this.#context, this.#v1);
     }

@@ -6,6 +6,7 @@ import { decodeStateJson } from "../natsarc/natsarc-json.ts";
 import { S2Decoder } from "../s2/s2-decoder.ts";
 import { S2Encoder } from "../s2/s2-encoder.ts";
 import { Window } from "../window.ts";
+import { formatOfMagic } from "./format-of-magic.ts";
 
 /** As small as blocks of messages: see V2Writer. */
 const blockSize = 64 * 1024;
@@ -48,7 +49,7 @@ export class ConsumerInserter {
     const window = this.#window;
     const magic = natsarcMagic.length;
     if (window.length < magic) return undefined;
-    if (new TextDecoder().decode(window.slice(0, magic)) !== natsarcMagic) {
+    if (formatOfMagic(window.slice(0, magic)) === "v1") {
       throw new RelightError("SNAPSHOT_UNSUPPORTED", "consumers can only be added to v2 archives", {
         context: { format: "v1" },
       });

@@ -238,7 +238,6 @@ describe("the format of an archive", () => {
 
   it("is neither where something else was compressed, or nothing", () => {
     refuses(new TextEncoder().encode("x".repeat(2000)), /it is not a tar header/);
-    refuses(new TextEncoder().encode("NATSARC2".repeat(100)), /it is not a tar header/);
     refuses(new Uint8Array(0), /cut off here/);
     refuses(new TextEncoder().encode("short"), /cut off here/);
     const inspector = new ArchiveInspector();

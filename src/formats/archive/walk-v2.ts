@@ -4,18 +4,23 @@ import { decodeEntryHead, type EntryHead, isSentinel, maxHeadBytes, natsarcMagic
 import { decodeConsumerJson, decodeStateJson } from "../natsarc/natsarc-json.ts";
 import { need, type Parsing, skip } from "../window.ts";
 import type { V2Sink } from "./archive-sink.ts";
+import { newerFormat } from "./format-of-magic.ts";
 import { readLongConsumer } from "./long-consumer.ts";
 import type { WalkContext } from "./walk-context.ts";
 
 /** Maximum size of `state.json`. */
 const maxStateBytes = 1024 * 1024;
 
+/** Like the names of today's entries: with an extension or a directory. */
+const fileName = /^[a-z][\w-]{2,}[./][\w./-]+$/;
+const maxFileNameBytes = 512;
+
 /** Larger consumers are read while they arrive. */
 const longConsumerBytes = 256 * 1024;
 
 /**
  * Reads a v2 archive (`NATSARC1`) from its magic bytes to its end marker. docs/design/v2.md has the numbered rules.
- * Throws ARCHIVE_DAMAGED.
+ * Throws ARCHIVE_DAMAGED, ARCHIVE_UNSUPPORTED.
  */
 export function* walkV2(context: WalkContext, sink: V2Sink): Parsing {
   const { window } = context;
@@ -71,7 +76,10 @@ function* walkMessages(context: WalkContext, sink: V2Sink): Parsing {
   }
   context.entry = "the end marker";
   const head = yield* nextHead(context);
-  if (!isSentinel(head)) throw context.damaged("another entry without a sequence is in its place");
+  if (isSentinel(head)) return;
+  // After a lost piece of the file, any bytes can look like the header of an entry.
+  if (head.nameBytes <= maxFileNameBytes) yield* nextName(context, head);
+  throw context.damaged("another entry without a sequence is in its place");
 }
 
 /** Returns the last sequence. */
@@ -102,8 +110,12 @@ function* nextHead(context: WalkContext): Parsing<EntryHead> {
   }
 }
 
+/** The name of an entry that is no message. A file that no known server writes is from a newer one. */
 function* nextName(context: WalkContext, head: EntryHead): Parsing<string> {
-  return yield* context.description(head.nameBytes, (bytes) => new TextDecoder().decode(bytes));
+  const name = yield* context.description(head.nameBytes, (bytes) => new TextDecoder().decode(bytes));
+  const isKnown = name === "state.json" || name.startsWith("consumers/");
+  if (!isKnown && fileName.test(name)) throw newerFormat(`it has the entry "${name}"`);
+  return name;
 }
 
 function bodyBytes(context: WalkContext, head: EntryHead): number {

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { formatOfMagic } from "../archive/format-of-magic.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { natsarcMagic } from "../natsarc/entry-head.ts";
 import type { Parsing } from "../window.ts";
@@ -57,9 +58,9 @@ export class ArchiveSalvage {
 
   *#parse(): Parsing<SalvageReport> {
     const magic = (yield* this.#input.upTo(natsarcMagic.length)) === natsarcMagic.length;
-    const begins = magic ? String.fromCharCode(...this.#input.window.slice(0, natsarcMagic.length)) : "";
+    const begins = this.#input.window.slice(0, magic ? natsarcMagic.length : 0);
     const isDamaged = this.#input.isSuspect(0, natsarcMagic.length);
-    const format = isDamaged ? (this.#knowledge.format ?? "v1") : begins === natsarcMagic ? "v2" : "v1";
+    const format = isDamaged ? (this.#knowledge.format ?? "v1") : formatOfMagic(begins);
     const salvage = format === "v2" ? salvageV2 : salvageV1;
     return yield* salvage(this.#input, this.#repaired, this.#knowledge);
   }

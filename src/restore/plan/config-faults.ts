@@ -2,6 +2,7 @@ import { configWords } from "../../formats/directory/config-values.ts";
 import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { newestKnown } from "../../jetstream/known-servers.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { appliesTo, type ConfigFault, type ConfigRule, type FindConfig } from "./config-rule.ts";
 import { copyingRules } from "./copying-rules.ts";
@@ -201,7 +202,7 @@ const rules: readonly ConfigRule[] = [
   },
   ...Object.entries(configWords).map(
     ([field, known]): ConfigRule => ({
-      until: 16,
+      until: newestKnown.minor + 1,
       broken: (config) => Boolean(config[field]) && !known.includes(String(config[field])),
       text: `it does not know this value of ${field}`,
       hint: `Set it to ${known.join(" or ")}.`,

@@ -108,7 +108,9 @@ async function askServer(
       };
     }
     // The origins of a copy may be replaced too before it is restored.
-    if (errCode === ApiErrorCode.invalidStreamConfig && originNames(config).length === 0) {
+    const isInvalid = errCode === ApiErrorCode.invalidStreamConfig && originNames(config).length === 0;
+    // A server that is newer than Relight gets the settings of a still newer one, and may not know them.
+    if (isInvalid || errCode === ApiErrorCode.invalidJson) {
       const text = `the server refuses the configuration: ${error.message}`;
       return { code: "config", text, hint: `Pass ${Flag.streamConfig} with a corrected one.` };
     }

@@ -1,0 +1,26 @@
+import { isRelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isNewerThanKnown } from "../../jetstream/known-servers.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+
+/**
+ * After a failed snapshot: why the stream has to be read message by message, as the end of a sentence. Undefined if the
+ * error is no reason for that. `version`: of the connected server. Pure.
+ */
+export function whyNoSnapshots(
+  version: ServerVersion,
+  { config }: Pick<StreamInfo, "config">,
+  error: unknown,
+): string | undefined {
+  if (!isRelightError(error)) return undefined;
+  // During an upgrade, the connected server may support snapshots of streams in memory, but the stream's leader may not.
+  if (config.storage === "memory" && error.code === "SNAPSHOT_UNSUPPORTED" && !error.context.maxPayload) {
+    return `because its leader is older than nats-server ${version.text} and cannot make a snapshot of a stream in memory`;
+  }
+  if (error.code === "ARCHIVE_UNSUPPORTED")
+    return "because the server's snapshots have a format that is newer than this Relight";
+  // A format can change in ways that look like damage.
+  return isNewerThanKnown(version) && isRelightError(error.cause, "ARCHIVE_DAMAGED")
+    ? `because Relight cannot read the snapshot of nats-server ${version.text}, which is newer than it`
+    : undefined;
+}
