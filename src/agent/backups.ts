@@ -7,6 +7,8 @@ import { repackWarnings } from "../backup/repository/repack-warnings.ts";
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import type { RelightError } from "../errors.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
+import { newerServerNotice } from "../jetstream/known-servers.ts";
+import { parseServerVersion } from "../jetstream/server-version.ts";
 import type { Session } from "../jetstream/session.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
@@ -50,6 +52,7 @@ export class Backups {
   /** The log says that once, and not after every backup. */
   #isClockWrong = false;
   #hasMetArchive = false;
+  #hasMetNewerServer = false;
   /** A backup has met archived packs. Only a verification raises the alarm, so it should not wait for its time. */
   wantsVerification = false;
   /** No backup should begin before that, by `clock.monotonic()`. */
@@ -154,6 +157,7 @@ export class Backups {
     for (const account of tried) account.triedAt = began;
     if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
     this.#sayTrouble(accounts, round.obstacles);
+    this.#sayNewerServer();
     if (round.waiting.size > 0) this.restsUntil = clock.monotonic() + obstacleMs;
     if (round.large.length > 0) {
       this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
@@ -180,6 +184,17 @@ export class Backups {
     } finally {
       for (const stream of streams) this.#first.delete(stream);
     }
+  }
+
+  #sayNewerServer(): void {
+    if (this.#hasMetNewerServer) return;
+    const versions = this.#context.accounts.connected().map(({ session }) => session.api.info?.version ?? "");
+    const [notice] = versions
+      .flatMap((text) => parseServerVersion(text) ?? [])
+      .flatMap((one) => newerServerNotice(one) ?? []);
+    if (!notice) return;
+    this.#hasMetNewerServer = true;
+    this.#context.report("warning", notice.text, notice.hint);
   }
 
   readonly #sayKept = (kept: KeptProgress): void => this.#context.report("warning", keptText(kept), "");
