@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { Decrypter, Encrypter, Identity, Recipient } from "age-encryption";
+import type { Decrypter, Identity, Recipient } from "age-encryption";
 import { RelightError } from "../../errors.ts";
 import { seenPassword } from "./seen-password.ts";
 
@@ -45,6 +45,11 @@ export async function newKeyPair(): Promise<KeyPair> {
   const { generateX25519Identity, identityToRecipient } = await age();
   const identity = await generateX25519Identity();
   return { identity, recipient: await identityToRecipient(identity) };
+}
+
+/** The library's declarations include this file, and npm does not install the types of `age-encryption` with Relight. */
+interface Encrypter {
+  encrypt(plain: ReadableStream<Uint8Array>): Promise<ReadableStream<Uint8Array>>;
 }
 
 /** Encrypts for a holder. Throws USAGE if a recipient is not a public age key. */
