@@ -1,11 +1,10 @@
 import { globSync } from "node:fs";
 import { cp, rm } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { bundlePage, bundleProgram, bundleScript, cloudClients, type Inputs } from "../package/bundle-program.ts";
+import { bundleClients, bundlePage, bundleProgram, type Inputs } from "../package/bundle-program.ts";
+import { cloudClients } from "../package/client-files.ts";
 import { root } from "../project-root.ts";
-import { clientFile, clientsDirectory } from "./client-files.ts";
 
 /** The script that the one file starts. */
 export const entryName = "relight.cjs";
@@ -13,16 +12,7 @@ export const entryName = "relight.cjs";
 /** Writes what goes into the one file, under the paths of the npm package. Returns what the bundles were made of. */
 export async function writeContents(directory: string): Promise<Inputs> {
   const dist = join(directory, "dist");
-  const inputs = await Promise.all([
-    bundleProgram(dist),
-    bundlePage(dist),
-    // LICENSES.txt has the whole texts.
-    ...cloudClients.map((name) =>
-      bundleScript(createRequire(import.meta.url).resolve(name), join(directory, clientsDirectory, clientFile(name)), {
-        legalComments: "none",
-      }),
-    ),
-  ]);
+  const inputs = await Promise.all([bundleProgram(dist), bundlePage(dist), bundleClients(dist, cloudClients)]);
   for (const file of globSync("program/*-worker.cjs", { cwd: dist })) await rm(join(dist, file));
   await build({
     absWorkingDir: root,

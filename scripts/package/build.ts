@@ -1,14 +1,17 @@
 // npm run build: compiles the TypeScript to dist/. scripts/run.mjs first compiles the kernels if they are stale.
 //
-// Each exported module becomes one file, with types. The command line becomes one bundle in dist/program, whose compiled
-// code can be cached. There are no source maps, because the sources are not shipped.
+// Each module of the library becomes one file. The command line becomes one bundle in dist/program, whose compiled code
+// can be cached. Both load the large packages from bundles in dist/clients.
+// There are no source maps, because the sources are not shipped.
 
 import { spawnSync } from "node:child_process";
-import { chmodSync, existsSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { root } from "../project-root.ts";
-import { bundlePage, bundleProgram } from "./bundle-program.ts";
+import { bundleClients, bundlePage, bundleProgram } from "./bundle-program.ts";
+import { bundledLicenses } from "./bundled-licenses.ts";
+import { bundledForLibrary, linkLibrary } from "./link-library.ts";
 
 const dist = join(root, "dist");
 // Built beside dist/ and then moved into its place, so that a running program keeps complete files.
@@ -34,7 +37,10 @@ try {
     stdio: "inherit",
   });
   if (status === 0) {
-    await Promise.all([bundleProgram(fresh), bundleStart(), bundlePage(fresh)]);
+    linkLibrary(fresh, JSON.parse(readFileSync(join(root, "package.json"), "utf8")));
+    const bundles = [bundleProgram(fresh), bundlePage(fresh), bundleClients(fresh, bundledForLibrary)];
+    const [inputs] = await Promise.all([Promise.all(bundles), bundleStart()]);
+    writeFileSync(join(fresh, "LICENSES.txt"), bundledLicenses(root, inputs.flat()));
     if (existsSync(dist)) renameSync(dist, old);
     renameSync(fresh, dist);
     chmodSync(join(root, "bin", "relight.js"), 0o755);

@@ -1,10 +1,13 @@
-// What the npm package and the one file have in common: the bundles of the command line, its workers and the page.
+// What the npm package and the one file have in common: the bundles of the command line, its workers, the page and the
+// clients of the clouds.
 
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { type BuildOptions, build, type Metafile } from "esbuild";
 import { root } from "../project-root.ts";
 import { bundledLicenses } from "./bundled-licenses.ts";
+import { clientFile, clientsDirectory, cloudClients } from "./client-files.ts";
 import { sourceCommit } from "./source-commit.ts";
 
 const workers = [
@@ -22,9 +25,6 @@ export type Inputs = readonly string[];
 const inputsOf = ({ outputs }: Metafile): Inputs =>
   Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs).filter((path) => !path.includes(":")));
 
-/** These packages are large, so the program's bundle leaves them out. */
-export const cloudClients = ["@aws-sdk/client-s3", "@azure/identity", "@azure/storage-blob", "@google-cloud/storage"];
-
 /** Names stay as they are, and lines stay short, so that a stack trace can be read. */
 const forNode = {
   absWorkingDir: root,
@@ -41,7 +41,7 @@ const forNode = {
 } as const satisfies BuildOptions;
 
 /** Bundles one module into the text of a `Bundle` (src/cli/launch.ts). `more` is code that the module can call. */
-export async function bundleScript(entry: string, outfile: string, options: BuildOptions, more = ""): Promise<Inputs> {
+async function bundleScript(entry: string, outfile: string, options: BuildOptions, more: string): Promise<Inputs> {
   const { metafile, outputFiles } = await build({
     ...forNode,
     ...options,
@@ -85,6 +85,26 @@ export async function bundleProgram(dist: string): Promise<Inputs> {
     `function bundledWorker(name) {\n${cases.join("")}}\n`,
   );
   return [...inputs, ...inputsOf(metafile)];
+}
+
+/** Bundles each of these packages into a CommonJS module in `dist`/clients. The caller adds their licenses. */
+export async function bundleClients(dist: string, names: readonly string[]): Promise<Inputs> {
+  const { resolve } = createRequire(import.meta.url);
+  const directory = join(dist, clientsDirectory);
+  mkdirSync(directory, { recursive: true });
+  const bundle = async (name: string): Promise<Inputs> => {
+    const { metafile, outputFiles } = await build({
+      ...forNode,
+      entryPoints: [resolve(name)],
+      write: false,
+      legalComments: "none",
+      banner: { js: '"use strict"; const bundleUrl = require("node:url").pathToFileURL(__filename).href;' },
+      define: { "import.meta.url": "bundleUrl" },
+    });
+    writeFileSync(join(directory, clientFile(name)), inAscii(outputFiles.map(({ text }) => text).join("")));
+    return inputsOf(metafile);
+  };
+  return (await Promise.all(names.map(bundle))).flat();
 }
 
 /** Bundles the page that the browser shows into `dist`/ui. */

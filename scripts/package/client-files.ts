@@ -1,4 +1,7 @@
-/** Where the one file has the clients of the clouds, each as one bundle. */
-export const clientsDirectory = "dist/clients";
+/** These packages are large, so each is a bundle of its own, which is loaded only for the addresses of its store. */
+export const cloudClients = ["@aws-sdk/client-s3", "@azure/identity", "@azure/storage-blob", "@google-cloud/storage"];
 
-export const clientFile = (name: string): string => `${name.replace("/", "-")}.js`;
+/** Where the npm package and the one file have those bundles, below dist/. */
+export const clientsDirectory = "clients";
+
+export const clientFile = (name: string): string => `${name.replace("@", "").replaceAll("/", "-")}.cjs`;

@@ -1,12 +1,18 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
+import { emulators } from "../../test/support/clouds/emulators.ts";
+import { installAzurite, installFakeGcs } from "../../test/support/clouds/install-emulators.ts";
+import { useNoRealCloud } from "../../test/support/clouds/no-real-cloud.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 import { isLong } from "../../test/support/tested-versions.ts";
+import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { root } from "../project-root.ts";
+import { cloudClients } from "./client-files.ts";
 
 const run = promisify(execFile);
 const archive = join(root, "src", "formats", "testdata", "2.15.1", "MIXED.s2");
@@ -17,6 +23,15 @@ import { snapshotStream } from "relight/jetstream";
 import { openRepository } from "relight/repository";
 console.log(typeof readArchive, typeof snapshotStream);
 await openRepository("nowhere").catch(({ code }) => console.log(code));
+`;
+
+const storeProgram = `
+import { openRepository } from "relight/repository";
+const [address, s3Endpoint] = process.argv.slice(2);
+const server = { server: process.env.NATS_URL, context: false };
+const repository = await openRepository(address, { password: process.env.RELIGHT_PASSWORD, s3Endpoint });
+await repository.backup(server);
+await repository.restore(server, { streams: ["ORDERS"], as: "BY_LIBRARY" });
 `;
 
 /** Also fails to compile if the types are not found. */
@@ -34,30 +49,30 @@ export const inspector: string = new ArchiveInspector();
 export const backups: readonly { readonly id: string }[] = await (await openRepository("backups")).snapshots();
 `;
 
+let scratch: string;
+/** The package that `npm test` has built. */
+let tarball: string;
+
+before(async () => {
+  scratch = mkdtempSync(join(tmpdir(), "relight-install-"));
+  await run("npm", ["pack", "--ignore-scripts", "--pack-destination", scratch], { cwd: root });
+  tarball = join(scratch, readdirSync(scratch)[0] ?? "");
+});
+after(() => rmSync(scratch, { recursive: true, force: true }));
+
+/** Creates a project and installs the package. Returns its directory. */
+async function install(name: string, ...args: string[]): Promise<string> {
+  const project = join(scratch, name);
+  mkdirSync(project);
+  writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+  // With the versions that are installed here, npm need not ask the registry about each package.
+  if (!isLong) cpSync(join(root, "package-lock.json"), join(project, "package-lock.json"));
+  const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error"];
+  await run("npm", ["install", ...flags, ...args], { cwd: project });
+  return project;
+}
+
 describe("the package, as npm installs it", { concurrency: true }, () => {
-  let scratch: string;
-  /** The package that `npm test` has built. */
-  let tarball: string;
-
-  before(async () => {
-    scratch = mkdtempSync(join(tmpdir(), "relight-install-"));
-    await run("npm", ["pack", "--ignore-scripts", "--pack-destination", scratch], { cwd: root });
-    tarball = join(scratch, readdirSync(scratch)[0] ?? "");
-  });
-  after(() => rmSync(scratch, { recursive: true, force: true }));
-
-  /** Creates a project and installs the package. Returns its directory. */
-  async function install(name: string, ...args: string[]): Promise<string> {
-    const project = join(scratch, name);
-    mkdirSync(project);
-    writeFileSync(join(project, "package.json"), '{ "type": "module" }');
-    // With the versions that are installed here, npm need not ask the registry about each package.
-    if (!isLong) cpSync(join(root, "package-lock.json"), join(project, "package-lock.json"));
-    const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error"];
-    await run("npm", ["install", ...flags, ...args], { cwd: project });
-    return project;
-  }
-
   /** Tests the command and one of its workers. */
   async function assertRuns(command: string): Promise<void> {
     assert.match((await run(command, ["archive", "verify", archive])).stdout, /^✓ .*: \d+ messages/);
@@ -145,4 +160,52 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
     assert.match(stdout, /^package\/dist\/program\/main\.js$/m);
     assert.doesNotMatch(stdout, /\.map$|\.test\./m);
   });
+});
+
+describe("the bundles of the installed package", () => {
+  let project: string;
+  // The tests keep all later child processes on loopback, where npm finds no registry.
+  before(async () => {
+    [project] = await Promise.all([install("stores", tarball), installAzurite(), installFakeGcs()]);
+    writeFileSync(join(project, "store.mjs"), storeProgram);
+  });
+
+  it("take less than 30 MB with the dependencies, and come with their licenses", () => {
+    const modules = join(project, "node_modules");
+    const files = readdirSync(modules, { recursive: true, encoding: "utf8" });
+    const blocks = files.reduce((sum, file) => sum + Math.ceil(statSync(join(modules, file)).size / 4096), 0);
+    assert.ok(blocks * 4096 < 30e6, `${blocks * 4096} bytes`);
+    const licenses = readFileSync(join(modules, "relight", "dist", "LICENSES.txt"), "utf8");
+    for (const name of [...cloudClients, "age-encryption", "commander"]) {
+      assert.ok(!files.includes(name) && licenses.includes(`\n${name} `), name);
+    }
+  });
+
+  /** The command and the library each make a backup in an encrypted repository, and restore from it. */
+  async function assertStoreWorks(address: string, ...s3Endpoint: string[]): Promise<void> {
+    await using story = await StoryServer.start("2.15");
+    await story.fill("ORDERS", 1);
+    const env = { ...process.env, HOME: project, NATS_URL: story.server.url, RELIGHT_PASSWORD: "correct horse" };
+    const node = (...args: string[]) => run(process.execPath, args, { cwd: project, env });
+    const place = ["-r", address, ...s3Endpoint.flatMap((url) => ["--s3-endpoint", url])];
+    for (const command of ["init", "backup", "restore latest ORDERS --as BY_COMMAND"])
+      await node("node_modules/relight/bin/relight.js", ...command.split(" "), ...place);
+    await node("store.mjs", address, ...s3Endpoint);
+    for (const copy of ["BY_COMMAND", "BY_LIBRARY"])
+      assert.equal((await story.session.api.streamInfo(copy)).state.messages, 64);
+  }
+
+  it("work with S3", async () => {
+    useNoRealCloud();
+    await using s3 = await UnrulyS3.start();
+    await assertStoreWorks(`s3://${s3.bucket}/nats`, s3.endpoint);
+  });
+
+  for (const [name, start] of emulators) {
+    it(`work with ${name}`, async () => {
+      await using emulator = await start();
+      emulator.use();
+      await assertStoreWorks(`${await emulator.makeBucket()}/nats`);
+    });
+  }
 });

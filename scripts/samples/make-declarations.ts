@@ -5,6 +5,7 @@ import { mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { inScratch, runProgram } from "../../src/drill/servers/run-program.ts";
+import { reachedDeclarations } from "../package/reached-declarations.ts";
 import { root } from "../project-root.ts";
 
 const [commit = "HEAD"] = process.argv.slice(2);
@@ -20,14 +21,8 @@ await inScratch(async (cwd) => {
 
   const { name, type, exports } = JSON.parse(await readFile(join(cwd, "package.json"), "utf8"));
   const files: Record<string, string> = { "package.json": JSON.stringify({ name, type, exports }) };
-  const reached = new Set(
-    Object.values<{ types?: string }>(exports).flatMap(({ types }) => (types ? join(types) : [])),
-  );
-  for (const path of reached) {
-    const text = await readFile(join(cwd, path), "utf8");
-    files[path] = text;
-    for (const [, other] of text.matchAll(/"(\.[^"]+)\.[jt]s"/g)) reached.add(join(dirname(path), `${other}.d.ts`));
-  }
+  for (const file of reachedDeclarations(join(cwd, "dist"), exports))
+    files[`dist/${file}`] = await readFile(join(cwd, "dist", file), "utf8");
   const sample = join(root, "testdata", "released", "declarations", `${commit}.json.gz`);
   await mkdir(dirname(sample), { recursive: true });
   await writeFile(sample, gzipSync(JSON.stringify(files)));

@@ -10,7 +10,7 @@ describe("docs/dependencies.md", () => {
       readonly dependencies: Readonly<Record<string, string>>;
       readonly devDependencies: Readonly<Record<string, string>>;
     };
-    const [run = "", develop = ""] = read("docs/dependencies.md").split("## Needed to develop");
+    const [run = "", develop = ""] = read("docs/dependencies.md").split("## Bundled");
     const named = (section: string): string[] =>
       section
         .split("\n")
