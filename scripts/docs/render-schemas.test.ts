@@ -16,11 +16,13 @@ describe("schemas/", () => {
     assert.deepEqual(stale, [], "npm run docs writes them");
   });
 
-  const sample = readFileSync(new URL("../../testdata/released/schemas.json.gz", import.meta.url));
-  const released = JSON.parse(gunzipSync(sample).toString()) as SchemaFiles;
+  const released = ["schemas.json.gz", "1.1.0/schemas.json.gz"].map((name): SchemaFiles => {
+    const sample = readFileSync(new URL(`../../testdata/released/${name}`, import.meta.url));
+    return JSON.parse(gunzipSync(sample).toString());
+  });
   const breaksWith = (from: string | RegExp, to: string): readonly string[] => {
     const edited = [...shipped].map(([name, text]) => [name, JSON.parse(text.replaceAll(from, to)) as Schema]);
-    return schemaBreaks(released, Object.fromEntries(edited));
+    return released.flatMap((files) => schemaBreaks(files, Object.fromEntries(edited)));
   };
 
   it("keeps every released key, type and value", () => {

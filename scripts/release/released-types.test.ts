@@ -12,6 +12,7 @@ const greetings = {
   "22894439": '{ version: "2.15.1", max_payload: 1024 }',
   bd56c26f: '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
   "0e67dc98": '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
+  "692f4e61": '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
 };
 
 const programFor = (greeting: string): string => `

@@ -1,10 +1,10 @@
 // Makes the samples in testdata/released/ with an earlier version of Relight and real servers. Run it by hand:
-//   node scripts/samples/make-released.ts repository|directory|ledger <that version's bin/relight.js>
+//   node scripts/samples/make-released.ts repository|directory|ledger <that version's bin/relight.js> <its number>
 // It refuses to replace a sample, because the value of a sample is its age.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
@@ -17,18 +17,19 @@ import { RandomBytes } from "../../test/support/random-bytes.ts";
 import { readSampleStream, releasedSample, type SampleStream } from "../../test/support/released-samples.ts";
 import { createConsumer, createStream, deleteMessage, purgeStream } from "../../test/support/stream-setup.ts";
 
-const [kind = "", program = ""] = process.argv.slice(2);
+const [kind = "", program = "", release = ""] = process.argv.slice(2);
+const sample = (name: string): string => releasedSample(`${release}/${name}`);
 const random = new RandomBytes("released samples");
 
 function relight(exitCode: number, ...args: readonly string[]): string {
   // Relative paths keep the directory of whoever makes a sample out of it.
-  const run = spawnSync(process.execPath, [program, ...args], { encoding: "utf8", cwd: releasedSample("") });
+  const run = spawnSync(process.execPath, [program, ...args], { encoding: "utf8", cwd: sample("") });
   assert.equal(run.status, exitCode, `relight ${args.join(" ")}\n${run.stdout}${run.stderr}`);
   return run.stdout;
 }
 
 function save(name: string, value: unknown): void {
-  writeFileSync(releasedSample(name), `${JSON.stringify(value, undefined, 1)}\n`);
+  writeFileSync(sample(name), `${JSON.stringify(value, undefined, 1)}\n`);
 }
 
 async function publish(nc: NatsConnection, prefix: string, count: number, subjects: number): Promise<void> {
@@ -66,7 +67,7 @@ async function makeRepository(): Promise<void> {
   await using server = await LocalServer.start({ version: "2.14" });
   await using nc = await connect({ servers: server.url });
   const { identity, recipient } = await newKeyPair();
-  writeFileSync(releasedSample("repository.key"), `${identity}\n`);
+  writeFileSync(sample("repository.key"), `${identity}\n`);
   const repository = ["-r", "repository", "--identity", "repository.key"];
   relight(0, "init", "-r", "repository", "--recipient", recipient);
   const snapshots: Record<string, Record<string, SampleStream>> = {};
@@ -147,6 +148,10 @@ async function makeLedger(): Promise<void> {
 }
 
 const make = { repository: makeRepository, directory: makeDirectory, ledger: makeLedger }[kind];
-assert.ok(make && existsSync(program), "give repository, directory or ledger, and the absolute path of bin/relight.js");
-assert.ok(!existsSync(releasedSample(kind)), `${releasedSample(kind)} exists`);
+assert.ok(
+  make && existsSync(program) && release,
+  "give repository, directory or ledger, the absolute path of bin/relight.js, and its version",
+);
+mkdirSync(sample(""), { recursive: true });
+assert.ok(!existsSync(sample(kind)), `${sample(kind)} exists`);
 await make();

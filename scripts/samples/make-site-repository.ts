@@ -1,5 +1,5 @@
-// Makes testdata/released/site-repository.json.gz. Run it by hand, with a built checkout of the release:
-//   node scripts/samples/make-site-repository.ts <its directory>
+// Makes testdata/released/<version>/site-repository.json.gz. Run it by hand, with a built checkout of the release:
+//   node scripts/samples/make-site-repository.ts <its directory> <version>
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -14,7 +14,9 @@ import { releasedSample } from "../../test/support/released-samples.ts";
 
 const checkout = resolve(process.argv[2] ?? "");
 const program = join(checkout, "bin", "relight.js");
-assert.ok(process.argv[2] && existsSync(program), "give the directory of the release");
+assert.ok(process.argv[3] && existsSync(program), "give the directory of the release, and its version");
+const sample = releasedSample(`${process.argv[3]}/site-repository.json.gz`);
+assert.ok(!existsSync(sample), `${sample} exists`);
 const released = (path: string) => import(pathToFileURL(join(checkout, path)).href);
 
 await using stage = await Stage.create({ version: "2.15", size: 1 });
@@ -65,4 +67,4 @@ for (const { account, stream } of streams) {
 await stage.wipe();
 await stage.halt();
 const task = { command: `restore latest ${inRepository} ${inAllAccounts} --yes`, streams: expected };
-await saveStage(stage, task, releasedSample("site-repository.json.gz"));
+await saveStage(stage, task, sample);

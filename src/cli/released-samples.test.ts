@@ -24,18 +24,19 @@ import { openRepository } from "../library/index.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
-const readJson = async <Value>(name: string): Promise<Value> =>
-  JSON.parse(await readFile(releasedSample(name), "utf8"));
+/** `knowsSites`: the repository has noted its servers, so the test's server becomes a second site. */
+function itReadsSamples(directory: string, { knowsSites }: { readonly knowsSites: boolean }): void {
+  const samplePath = (name: string): string => releasedSample(directory + name);
+  const readJson = async <Value>(name: string): Promise<Value> => JSON.parse(await readFile(samplePath(name), "utf8"));
 
-describe("what earlier versions of Relight wrote", () => {
   it("a repository opens, verifies, restores every snapshot, and takes another backup", async () => {
     await using story = await StoryServer.start("2.14");
     const { nc, session } = story;
     const server = { server: story.server.url, context: false } as const;
     const expected = await readJson<SampleSnapshots>("repository.json");
-    const [held = "", beforePurge = "", , last = ""] = Object.keys(expected);
-    await cp(releasedSample("repository"), story.path("copy"), { recursive: true });
-    const identity = (await readFile(releasedSample("repository.key"), "utf8")).trim();
+    const [held = "", beforePurge = "", purged = "", last = ""] = Object.keys(expected);
+    await cp(samplePath("repository"), story.path("copy"), { recursive: true });
+    const identity = (await readFile(samplePath("repository.key"), "utf8")).trim();
     const repository = await openRepository(story.path("copy"), { identities: [identity] });
     const assertRestores = async (at: string, streams: SampleSnapshots[string] = {}): Promise<void> => {
       for (const name of Object.keys(streams)) await session.api.deleteStream(name).catch(() => {});
@@ -58,14 +59,16 @@ describe("what earlier versions of Relight wrote", () => {
     assert.deepEqual(added.unexpected, []);
     await repository.forget({ last: 1 });
     const kept = await snapshots();
-    assert.ok(kept.includes(held) && kept.includes(added.snapshot) && !kept.includes(last), kept.join(" "));
+    assert.ok(kept.includes(held) && kept.includes(added.snapshot) && !kept.includes(purged), kept.join(" "));
+    assert.equal(kept.includes(last), knowsSites);
+    assert.equal(globSync(story.path("copy/site-2/snapshots/*")).length, knowsSites ? 1 : 0);
     assert.deepEqual(await repository.verify({ readData: true }), []);
     await assertRestores("latest", now);
     await assertRestores(beforePurge, expected[beforePurge]);
   });
 
   it("a repository with logs, shards, site records and index pages verifies, and brings its site back", async () => {
-    await using sample = await layOutStage(releasedSample("site-repository.json.gz"));
+    await using sample = await layOutStage(samplePath("site-repository.json.gz"));
     const { stage, task } = sample;
     const repository = await Repository.open(new DiskStore(stage.path("repository")), {});
     assert.notDeepEqual(pagesIn((await lastBackup(repository, "LONG")).record), []);
@@ -82,7 +85,7 @@ describe("what earlier versions of Relight wrote", () => {
     await using story = await StoryServer.start("2.15");
     const expected = await readJson<Record<string, SampleStream>>("directory.json");
     for (const version of ["2.10", "2.15"]) {
-      const backup = releasedSample(`directory/${version}`);
+      const backup = samplePath(`directory/${version}`);
       const run = await runRelight(story.directory, ["stream", "restore", backup, "-s", story.server.url]);
       assert.equal(run.code, 0, run.stdout + run.stderr);
       assert.deepEqual(await readSampleStream(story.nc, "ORDERS"), expected[version]);
@@ -91,11 +94,14 @@ describe("what earlier versions of Relight wrote", () => {
   });
 
   it("a ledger tells the planner which streams a cluster has lost", async () => {
-    const ledger = (await readLedgerFile(releasedSample("ledger"))) ?? assert.fail("no ledger");
+    const ledger = (await readLedgerFile(samplePath("ledger"))) ?? assert.fail("no ledger");
     const request = sketchRequest({ servers: three });
     const { steps } = planCluster({ ...request, ledger: mergeLedger(ledger, request.clusterState) });
     const said = JSON.stringify(steps);
     assert.match(said, /APP\/AUDIT[^"]* up to 12/);
     assert.match(said, /APP\/ORDERS[^"]* up to 20/);
   });
-});
+}
+
+describe("what builds before 1.0.0 wrote", () => itReadsSamples("", { knowsSites: false }));
+describe("what release 1.1.0 wrote", () => itReadsSamples("1.1.0/", { knowsSites: true }));

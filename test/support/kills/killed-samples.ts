@@ -1,7 +1,7 @@
 import { releasedSample } from "../released-samples.ts";
 import type { JobName, Source } from "./jobs.ts";
 
-/** A job that a release did not finish, because it was killed: bd56c26f, or 0e67dc98 if its name begins with 1.0.0. */
+/** A job that a release did not finish, because it was killed. The release is in its name, or else it is bd56c26f. */
 export interface KilledSample {
   readonly job: JobName;
   readonly source: Source;
@@ -28,6 +28,38 @@ const bringBack = ["**/*.bring-back.txt", `${state}/owed/*.bring-back.txt`];
 const mergeNote = "repository/reports/*-merge";
 const underWay = "repository/reports/*-restore-under-way";
 const oneByOne = (command: string): string => `${command} --parallel 1`;
+
+const ofRelease = (release: string): Readonly<Record<string, KilledSample>> => ({
+  [`${release}-restore`]: {
+    job: "restore",
+    source: "repository",
+    kill: ["before", restores, 3],
+    notes: ["repository/restores/*-running", underWay],
+    // The server is empty and has a new port for each run, so from 1.1.0 on only a name keeps it the same site.
+    adapt: (command) => oneByOne(release === "1.0.0" ? command : `${command} --to-site n1`),
+  },
+  [`${release}-undo`]: {
+    job: "undo",
+    source: "repository",
+    kill: ["before", opens],
+    since: deletes,
+    notes: [mergeNote, underWay],
+  },
+  [`${release}-append`]: {
+    job: "append",
+    source: "repository",
+    kill: ["after", /^ORDERS\./, 3],
+    notes: [underWay],
+    hasRealClock: true,
+  },
+  [`${release}-replace`]: {
+    job: "replace",
+    source: "directory",
+    kill: ["after", deletes],
+    notes: bringBack,
+    sameHost: true,
+  },
+});
 
 export const killedSamples: Readonly<Record<string, KilledSample>> = {
   "replace-from-directory": {
@@ -88,28 +120,8 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     // The finished stream must be one in files, or it would not be in the sample.
     adapt: (command) => oneByOne(`${command} --first JOBS`),
   },
-  "1.0.0-restore": {
-    job: "restore",
-    source: "repository",
-    kill: ["before", restores, 3],
-    notes: ["repository/restores/*-running", underWay],
-    adapt: oneByOne,
-  },
-  "1.0.0-undo": {
-    job: "undo",
-    source: "repository",
-    kill: ["before", opens],
-    since: deletes,
-    notes: [mergeNote, underWay],
-  },
-  "1.0.0-append": {
-    job: "append",
-    source: "repository",
-    kill: ["after", /^ORDERS\./, 3],
-    notes: [underWay],
-    hasRealClock: true,
-  },
-  "1.0.0-replace": { job: "replace", source: "directory", kill: ["after", deletes], notes: bringBack, sameHost: true },
+  ...ofRelease("1.0.0"),
+  ...ofRelease("1.1.0"),
   "recovery-with-ledger": {
     job: "recovery",
     source: "directory",
