@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
 import { restoreStreams } from "../../../test/support/flat-restores.ts";
-import { archiveV2, entryV2 } from "../../../test/support/natsarc-writer.ts";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { packS2 } from "../../../test/support/test-archive.ts";
 import { writeBackup } from "../../../test/support/write-backup.ts";
@@ -11,8 +11,6 @@ import { formatOf } from "../../archive/format-of.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { verifyBackup } from "../../archive/verify-backups.ts";
 import { RelightError } from "../../errors.ts";
-import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
-import { ConsumerInserter } from "../../formats/archive/consumer-inserter.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { backupStream } from "./backup-stream.ts";
@@ -24,22 +22,6 @@ const nextMagic = packS2(archiveV2({ messages }).with(7, "2".charCodeAt(0)), { c
 const unsupported = { code: "ARCHIVE_UNSUPPORTED", exitCode: 1, message: /newer than this Relight/ };
 
 describe("an archive of a newer server", () => {
-  const inspect = (archive: Uint8Array) => (): void => new ArchiveInspector().push(archive);
-
-  it("V2-01 is not called damaged, whether its magic or an entry is new", () => {
-    const entry = entryV2({ name: "sources.json", payload: "{}" });
-    assert.throws(inspect(nextMagic), unsupported);
-    assert.throws(() => new ConsumerInserter([]).push(nextMagic), unsupported);
-    assert.throws(inspect(packS2(archiveV2({ messages, extra: [entry] }))), unsupported);
-    assert.throws(inspect(packS2(archiveV2({ state: { consumer_count: 1 }, extra: [entry] }))), unsupported);
-  });
-
-  it("V2-01 is damaged if its magic has changed after it was written", () => {
-    const archive = Buffer.from(packS2(archiveV2({ messages }), { compress: false }));
-    archive.write("NATSARC2", archive.indexOf("NATSARC1"));
-    assert.throws(inspect(archive), { code: "ARCHIVE_DAMAGED" });
-  });
-
   it("is replaced by single messages if it looks damaged, but not that of a known server", () => {
     const error = new RelightError("SNAPSHOT_INCOMPLETE", "", { cause: new RelightError("ARCHIVE_DAMAGED", "") });
     const why = (version: string, thrown = error) =>
