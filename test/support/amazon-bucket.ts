@@ -37,6 +37,14 @@ export const s3Error = (status: number, code: string, more = "", message = `${co
     status,
   );
 
+/** A rule for `AmazonBucket.lifecycle`. By default it expires current objects. */
+export const lifecycleRule = (
+  prefix: string,
+  action = "<Expiration><Days>30</Days></Expiration>",
+  status = "Enabled",
+): string =>
+  `<Rule><ID>tidy up</ID><Status>${status}</Status><Filter><Prefix>${prefix}</Prefix></Filter>${action}</Rule>`;
+
 const dayMs = 24 * 3_600_000;
 
 const isFrozen = ({ storageClass, accessTier, thaw }: Stored): boolean =>
@@ -138,7 +146,20 @@ export class AmazonBucket {
     }
     if (found.isMarker) return s3Error(405, "MethodNotAllowed");
     if (query.has("retention")) return retention(found, method === "PUT" ? body.toString() : undefined);
-    return query.has("restore") ? thaw(found, body.toString()) : read(found, request);
+    if (query.has("restore")) return thaw(found, body.toString());
+    const answer = read(found, request);
+    return { ...answer, headers: { ...answer.headers, ...this.#expiryOf(key, found) } };
+  }
+
+  #expiryOf(key: string, { modified }: Stored): Readonly<Record<string, string>> {
+    for (const rule of this.lifecycle.split("</Rule>")) {
+      const field = (start: string): string => new RegExp(`${start}([^<]*)`).exec(rule)?.[1] ?? "";
+      const days = Number(field("<Expiration><Days>"));
+      if (field("<Status>") !== "Enabled" || !days || !key.startsWith(field("<Prefix>"))) continue;
+      const date = new Date(+modified + days * dayMs).toUTCString();
+      return { "x-amz-expiration": `expiry-date="${date}", rule-id="${encodeURIComponent(field("<ID>"))}"` };
+    }
+    return {};
   }
 
   get #keepsVersions(): boolean {

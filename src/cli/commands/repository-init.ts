@@ -3,6 +3,8 @@ import { ignoring } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { KeyHolder } from "../../repository/packs/keys.ts";
+import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
+import type { Store } from "../../repository/store/store.ts";
 import { isConfigured } from "../options/configured-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import {
@@ -50,7 +52,12 @@ export function registerInit(parent: Command): void {
   });
   command.action((_place: unknown, flags: InitFlags) =>
     performCommand(command, {
-      call: () => init(command, flags),
+      call: async () => {
+        const store = await storeOf(flags);
+        const made = await init(command, flags, store);
+        await tellOfRules(store);
+        return made;
+      },
       renderer: {
         text: ({ address, id, wasThere }) => {
           if (wasThere) printText(`Repository ${address} is there already\n`);
@@ -71,9 +78,8 @@ interface Initialized {
   readonly wasThere: boolean;
 }
 
-async function init(command: Command, flags: InitFlags): Promise<Initialized> {
+async function init(command: Command, flags: InitFlags, store: Store): Promise<Initialized> {
   const { Repository } = await import("../../repository/repository.ts");
-  const store = await storeOf(flags);
   const { address } = store;
   const found = flags.ifMissing ? await openWhole(flags).catch(ignoring("REPOSITORY_NOT_FOUND")) : undefined;
   if (found) return { address, id: found.config.id, wasThere: true };
@@ -91,6 +97,15 @@ async function init(command: Command, flags: InitFlags): Promise<Initialized> {
     );
   });
   return { address, id: config.id, wasThere: false };
+}
+
+/** It comes last, because a user who may not read the rules sees them only in the expiry of an object. */
+async function tellOfRules(store: Store): Promise<void> {
+  const { checkBucket } = await import("../../maintenance/check/check-bucket.ts");
+  for (const { text, warning, error } of await checkBucket(store)) {
+    if (error) printWarning(`${text}. ${expiryAdvice}\n`);
+    else if (warning) printMessage(`note: bucket: ${text}. ${warning}\n`);
+  }
 }
 
 interface InitFlags extends KeyFlags {

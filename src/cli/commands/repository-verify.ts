@@ -6,6 +6,7 @@ import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
+import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { openSites } from "../options/open-sites.ts";
@@ -14,6 +15,7 @@ import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
 import { printLateShards } from "../output/late-shards.ts";
+import { printWarning } from "../output/print-text.ts";
 import { shownNames } from "../output/shown-names.ts";
 import type { Verification, VerifyEvent } from "../output/verify-report.ts";
 import { verifyRenderer } from "../output/verify-report.ts";
@@ -89,6 +91,7 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
     .filter((one) => overlaps(one.shard, shard));
   context.onEvent({ kind: "verified", verified, late });
   printLateShards(late);
+  if (verified.lifecycle?.expiry) printWarning(`${verified.lifecycle.expiry.text}. ${expiryAdvice}\n`);
   return { verified, late, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
 }
 

@@ -60,7 +60,7 @@ function printCompared(streams: readonly LiveStream[], isReported: boolean): voi
 }
 
 function printVerified(
-  { damages, accepted = [], unavailable = [], snapshots, packs, messages }: VerifiedRepository,
+  { damages, accepted = [], unavailable = [], snapshots, packs, messages, lifecycle }: VerifiedRepository,
   shard: Shard | undefined,
   lacksShard: boolean,
 ): void {
@@ -73,7 +73,8 @@ function printVerified(
     printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
   const counts = `${ofShard(shard)}${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
-  const nothing = accepted.length > 0 ? "No new damage" : lacksShard ? "Nothing is damaged" : "Nothing is wrong";
+  const whole = lacksShard || lifecycle?.expiry ? "Nothing is damaged" : "Nothing is wrong";
+  const nothing = accepted.length > 0 ? "No new damage" : whole;
   const verdict = findingsText({ damages, unavailable }) || nothing + (lacksShard ? ", but a shard did not run" : "");
   printText(`${verdict} (${counts})\n`);
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { lifecycleRule as rule } from "../../../test/support/amazon-bucket.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { Repository } from "../../repository/repository.ts";
@@ -12,8 +13,6 @@ import { judgeBucket } from "./check-bucket.ts";
 import { checkRepository } from "./check-setup.ts";
 import { tryStore } from "./try-store.ts";
 
-const rule = (prefix: string, action: string, status = "Enabled"): string =>
-  `<Rule><ID>tidy</ID><Status>${status}</Status><Filter><Prefix>${prefix}</Prefix></Filter>${action}</Rule>`;
 const expiry = "<Expiration><Days>90</Days></Expiration>";
 
 describe("the check of a bucket's rules", () => {
@@ -50,9 +49,9 @@ describe("the check of a bucket's rules", () => {
 
     server.amazon.denied.add("s3:GetLifecycleConfiguration");
     assert.match(await found(""), /cannot be seen, because that takes s3:GetLifecycleConfiguration/);
-    const headers = { "x-amz-expiration": 'expiry-date="Fri, 23 Dec 2033 00:00:00 GMT", rule-id="tidy"' };
-    server.fault = ({ method }) => (method === "HEAD" ? { status: 200, headers } : undefined);
-    assert.match(await found(""), /^BUCKET_EXPIRES/);
+    assert.match(await found(rule("", expiry)), /^BUCKET_EXPIRES/);
+    server.fault = ({ query }) => (query.has("lifecycle") ? s3Error(501, "NotImplemented") : undefined);
+    assert.match(await found(""), /cannot be seen, because the server does not show them/);
   });
 
   it("knows Wasabi's bills and Google's rules", () => {

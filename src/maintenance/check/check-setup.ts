@@ -1,10 +1,9 @@
-import { ignoring } from "../../errors.ts";
 import type { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { type AccountRules, checkAccounts } from "./check-accounts.ts";
-import { judgeBucket } from "./check-bucket.ts";
+import { checkBucket } from "./check-bucket.ts";
 import { checkSite } from "./check-site.ts";
 import { type ClockReading, compareClocks } from "./clocks.ts";
 import { attempt, type CheckResult } from "./setup-check.ts";
@@ -78,7 +77,5 @@ export async function* checkRepository(
     return deletes ? `${does}, and never overwrites` : does;
   });
   yield { name: "store", ...probed, warning };
-  // Backups do not depend on an answer to this.
-  const rules = probed.error ? undefined : await store.rules?.().catch(ignoring());
-  if (rules) yield* judgeBucket(rules);
+  if (!probed.error) yield* await checkBucket(store);
 }

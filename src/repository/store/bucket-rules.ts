@@ -4,6 +4,8 @@ export interface BucketRule {
   /** The keys that it applies to begin with this. */
   readonly prefix: string;
   readonly action: "expire" | "archive" | "remove old versions";
+  /** Only the expiry date of an object has shown it. */
+  readonly isFromHeader?: boolean | undefined;
 }
 
 /** What a bucket's settings say, as far as this user may see them. */
@@ -20,3 +22,23 @@ export interface BucketRules {
   /** The maker usually bills a deleted object until it would be this many days old. */
   readonly billedDays?: number | undefined;
 }
+
+/** The beginnings of the names that backups need. */
+const needed = ["config", "keys/", "packs/", "snapshots/2", "logs/", "sites/", "site-"];
+
+/** The first rule that does this to some of the repository's objects. Pure. */
+export function ruleTo(bucket: BucketRules, action: BucketRule["action"], names = needed): BucketRule | undefined {
+  const reaches = ({ prefix }: BucketRule, name: string): boolean =>
+    (bucket.prefix + name).startsWith(prefix) || prefix.startsWith(bucket.prefix + name);
+  return bucket.rules.find((rule) => rule.action === action && names.some((name) => reaches(rule, name)));
+}
+
+export const ruleText = ({ id }: BucketRule): string => (id ? `the lifecycle rule "${id}"` : "a lifecycle rule");
+
+export const expiryText = (rule: BucketRule): string =>
+  `${ruleText(rule)} deletes objects by their age, which destroys the repository`;
+
+export const expiryAdvice =
+  "Even the newest backup needs the key and the data of the first day. Limit the rule to noncurrent versions or to another prefix, or remove it.";
+
+export const hiddenAdvice = "Make sure that no rule deletes current objects by their age.";

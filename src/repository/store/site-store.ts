@@ -20,7 +20,7 @@ export interface SitePlace {
  * of sites. So no command can mix two sites, and no release deletes what it does not know.
  */
 export function siteStore(store: Store, { number, aside, setAside = [], restoredFrom = [] }: SitePlace): Store {
-  const { listEnds, lookUp, renewLocks, history, archive } = store;
+  const { listEnds, lookUp, renewLocks, rules, history, archive } = store;
   const folder = siteFolder(number);
   const isGone = aside && isHandedOver(aside);
   const isHidden = (name: string): boolean => isGone?.(name) || isSetAside(setAside, name);
@@ -72,6 +72,7 @@ export function siteStore(store: Store, { number, aside, setAside = [], restored
     ...(renewLocks && {
       renewLocks: (isNeeded, now) => renewLocks.call(store, (object) => isOwn(object) && isNeeded(inner(object)), now),
     }),
+    ...(rules && { rules: rules.bind(store) }),
     history: history && {
       list: (prefix, pick = (all) => all) =>
         history.list(listed(prefix), (versions) => (versions.some(isOwn) ? pick(own(versions)) : [])),

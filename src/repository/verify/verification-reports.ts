@@ -2,6 +2,7 @@ import { listReports, type ReportName, readIntactReport } from "../reports/repor
 import type { Repository } from "../repository.ts";
 import { parseShard, realShard, type Shard } from "../snapshots/shard.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
+import type { Lifecycle } from "../store/lifecycle.ts";
 import type { AcceptedDamage } from "./accept-damage.ts";
 import type { Damage, Unavailable } from "./findings.ts";
 
@@ -16,6 +17,8 @@ export interface VerifiedRepository {
   readonly accepted?: readonly AcceptedDamage[];
   /** Objects that are archived, or that the store refuses to give out. Older reports lack this. */
   readonly unavailable?: readonly Unavailable[];
+  /** Only of a bucket. Older reports lack this. */
+  readonly lifecycle?: Lifecycle | undefined;
 }
 
 /** The kind of a verification's report. */
@@ -74,5 +77,6 @@ export function sumOfVerifications(parts: readonly VerifiedRepository[]): Verifi
     damages: [...new Map(parts.flatMap(({ damages }) => damages).map((one) => [one.object, one])).values()],
     accepted: parts.flatMap(({ accepted = [] }) => accepted),
     unavailable: parts.flatMap(({ unavailable = [] }) => unavailable),
+    lifecycle: parts.findLast(({ lifecycle }) => lifecycle)?.lifecycle,
   };
 }

@@ -16,6 +16,7 @@ import { isInShard, realShard, type Shard } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
 import { decodeRecord, isSlice, type Segment } from "../snapshots/stream-record.ts";
 import { correctionPrefix } from "../snapshots/timeline.ts";
+import { readLifecycle } from "../store/lifecycle.ts";
 import { listOwn } from "../store/object-names.ts";
 import { isOfAllSites, siteFolder, siteListPrefix } from "../store/site-folder.ts";
 import { objectArchived } from "../store/store.ts";
@@ -238,10 +239,12 @@ export async function verifyAndReport(
   repository: Repository,
   { accepts, mustReport = accepts, ...options }: ReportOptions = {},
 ): Promise<VerifiedRepository> {
-  const { damages: known = [], accepted: earlier = [] } =
-    (await lastVerification(repository, undefined, options.shard)) ?? {};
+  const last = await lastVerification(repository, undefined, options.shard);
+  const { damages: known = [], accepted: earlier = [] } = last ?? {};
   const suspects = new Map([...earlier, ...known].map((one) => [one.object, one]));
-  const found = await verifyRepository(repository, { ...options, suspects });
+  const verified = await verifyRepository(repository, { ...options, suspects });
+  const lifecycle = options.shard?.index ? undefined : await readLifecycle(repository.store, last?.lifecycle);
+  const found = { ...verified, ...(lifecycle && { lifecycle }) };
   // A full report does not list all that its verification has shown.
   const seen = known.length < reportedDamages ? known : found.damages;
   const now = accepts ? { at: (await repository.store.now()).toISOString(), seen } : undefined;
@@ -281,5 +284,6 @@ export async function verifySites(sites: readonly Repository[], options: ReportO
     damages: [...new Map(results.flatMap(({ damages }) => damages.map((one) => [one.object, one]))).values()],
     accepted: [...new Map(results.flatMap(({ accepted }) => accepted.map((one) => [one.object, one]))).values()],
     unavailable: results.flatMap(({ unavailable }) => unavailable),
+    lifecycle: results.find(({ lifecycle }) => lifecycle?.expiry)?.lifecycle,
   };
 }
