@@ -23,6 +23,8 @@ export type AlarmKind =
   | "archived"
   /** The store refuses to give out objects. They may well be whole. */
   | "unreadable"
+  /** A lifecycle rule of the bucket deletes the objects of the repository, or of a copy, by their age. */
+  | "expiring"
   /** The locks that keep backups from being deleted are not renewed. */
   | "no-locks"
   /** Backups of a stream differed from the server, and the stream was stored again. */

@@ -11,6 +11,7 @@ import { type SiteStanding, StandingReader } from "../../repository/sites/site-s
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { Lifecycle } from "../../repository/store/lifecycle.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Failure } from "./alarm.ts";
@@ -122,6 +123,8 @@ export interface CopyReport {
   readonly retainedAt: string | null;
   /** Why its locks were not renewed then. */
   readonly lockFailure?: Failure | undefined;
+  /** Only of a bucket. */
+  readonly lifecycle?: Lifecycle | undefined;
   /** Why the last run failed; null: it did not. */
   readonly failure: { readonly text: string; readonly hint: string } | null;
 }

@@ -1,6 +1,7 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
+import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import { type Alarm, causedBy, overdue, overdueSince } from "./alarm.ts";
@@ -15,6 +16,7 @@ export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
   return [
     ...verificationAlarms(facts, now),
     ...retentionAlarms(facts, now),
+    ...expiryAlarms(facts),
     ...lockAlarms(facts),
     ...copyAlarms(facts, now),
     ...drillAlarms(facts, overview, now),
@@ -50,6 +52,24 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   const words = overdue(text, failures?.repository ?? failures?.retention, failures);
   const since = overdueSince(last, targets?.content.retainedWithinMs);
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
+}
+
+function expiryAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
+  const places = [
+    ["the repository", newest.verification?.content, "Then end this alarm with: relight verify"] as const,
+    ...(newest.targets?.content.copies ?? []).map(
+      (copy) => [`the copy ${copy.name}`, copyReport(newest, copy), "The next copy then ends this alarm."] as const,
+    ),
+  ];
+  return places.flatMap(([place, report, next]): readonly Alarm[] => {
+    const { text } = report?.lifecycle?.expiry ?? {};
+    if (text === undefined) return [];
+    const words = causedBy(`the bucket of ${place} will delete all its backups`, {
+      text,
+      hint: `${expiryAdvice} ${next}`,
+    });
+    return [{ id: `expiring ${place}`, kind: "expiring", ...general, ...words }];
+  });
 }
 
 function lockAlarms({ newest }: RepositoryFacts): readonly Alarm[] {

@@ -33,6 +33,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "no-access": { state: "wrong", note: "its account cannot be read" },
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
+  expiring: { state: "wrong", note: "" },
   unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
   "not-followed": { state: "late", note: "following is stuck" },

@@ -39,6 +39,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   damaged: () => "The repository is damaged.",
   unreadable: () => "The store refuses to give out backups.",
   archived: () => "Backups are archived, and must be thawed first.",
+  expiring: () => "A lifecycle rule of the bucket will delete the backups.",
   "no-locks": () => "The locks of the backups are not renewed.",
   "no-backup": () => "Backups are overdue.",
   "no-shard": () => "A shard is not backing up.",
