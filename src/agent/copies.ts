@@ -4,14 +4,16 @@ import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
+import { hiddenRulesWords, type Lifecycle, readLifecycle } from "../repository/store/lifecycle.ts";
+import type { Store } from "../repository/store/store.ts";
 import { countText } from "../text/text.ts";
 import { dayMs } from "../time/duration.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
 import { thinOut } from "./upkeep.ts";
 
-/** Copies may run every few minutes, but retention is needed only once a day. */
-const retainEveryMs = dayMs;
+/** Copies may run every few minutes, but retention and a look at the lifecycle rules are needed only once a day. */
+const upkeepEveryMs = dayMs;
 
 type CopyContext = Pick<JobContext, "repository" | "view" | "tool" | "report" | "openRepository" | "signal">;
 
@@ -20,6 +22,8 @@ export class Copies {
   readonly #context: CopyContext;
   /** Open repositories by name. They are kept, because deriving a key from a password is slow. */
   readonly #opened = new Map<string, Repository>();
+  /** When this process last read the lifecycle rules of each copy; RFC 3339. */
+  readonly #rulesReadAt = new Map<string, string>();
 
   constructor(context: CopyContext) {
     this.#context = context;
@@ -33,17 +37,19 @@ export class Copies {
     const last = copyReport(view.facts.newest, { name, place });
     if (last.doneAt === null && last.failure === null)
       report("copy", `copying everything to ${name} for the first time`);
+    let { lifecycle } = last;
     try {
       const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
       this.#opened.set(name, whole);
       await whole.checkPlace();
+      lifecycle = await this.#lifecycleOf(name, whole.store, lifecycle);
       // The repository's own retention goes on meanwhile.
       const { results, target } = await retryIfForgotten(() => copySite(repository, whole, { policy, tool, signal }));
       const otherName = otherNameText(repository, target);
       if (otherName && results.length > 0) report("warning", otherName);
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
-      const isThin = ageOf(last.retainedAt ?? "", view.now) < retainEveryMs;
+      const isThin = ageOf(last.retainedAt ?? "", view.now) < upkeepEveryMs;
       const thinned = policy && !isThin ? await thinOut(target, policy, signal) : undefined;
       const there = new Set((await target.snapshots()).map(({ id }) => id));
       const newest = (await repository.snapshots()).findLast(({ id }) => there.has(id));
@@ -57,6 +63,7 @@ export class Copies {
         newestAt: newest?.time.toISOString() ?? last.newestAt,
         retainedAt: thinned ? now : last.retainedAt,
         lockFailure: thinned ? thinned.lockFailure : last.lockFailure,
+        lifecycle,
       });
       const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
       const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";
@@ -70,9 +77,20 @@ export class Copies {
       const { message: text, hint } = asRelightError(thrown);
       // Best effort: the repository itself may be what failed.
       if (!signal.aborted)
-        await reportOf(repository, kind, { ...last, copied: 0, failure: { text, hint } }).catch(() => {});
+        await reportOf(repository, kind, { ...last, lifecycle, copied: 0, failure: { text, hint } }).catch(() => {});
       throw thrown;
     }
+  }
+
+  async #lifecycleOf(name: string, store: Store, last: Lifecycle | undefined): Promise<Lifecycle | undefined> {
+    const { view, report } = this.#context;
+    const readAt = this.#rulesReadAt.get(name);
+    // An alarm should end with the first copy after somebody has removed the rule.
+    if (readAt && !last?.expiry && ageOf(readAt, view.now) < upkeepEveryMs) return last;
+    const found = await readLifecycle(store, last);
+    this.#rulesReadAt.set(name, view.now.toISOString());
+    if (found?.hiddenBecause && !readAt) report("warning", ...hiddenRulesWords(store, found.hiddenBecause));
+    return found;
   }
 }
 

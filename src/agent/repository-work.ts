@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
 import type { Targets } from "../repository/reports/targets.ts";
+import { hiddenRulesWords } from "../repository/store/lifecycle.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import type { DueWork } from "./due-work.ts";
@@ -24,6 +25,7 @@ export class RepositoryWork {
   /** Undefined without `verify replicas`. */
   readonly #replicas: ReplicaWatch | undefined;
   #loops: readonly (Promise<void> | undefined)[] = [];
+  #hasToldOfRules = false;
 
   constructor(context: JobContext, jobs: Jobs) {
     this.#context = context;
@@ -104,8 +106,13 @@ export class RepositoryWork {
   }
 
   async #say(job: "verification" | "retention", work: Promise<UpkeepResult>): Promise<boolean> {
-    const { text, failed } = await work;
-    this.#context.report(job, text, undefined, { failed });
+    const { text, failed, rulesHiddenBecause } = await work;
+    const { report, repository } = this.#context;
+    report(job, text, undefined, { failed });
+    if (rulesHiddenBecause && !this.#hasToldOfRules) {
+      this.#hasToldOfRules = true;
+      report("warning", ...hiddenRulesWords(repository.store, rulesHiddenBecause));
+    }
     return !failed;
   }
 }

@@ -8,6 +8,7 @@ import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/ove
 import { namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
 import { coverage, readTargets, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
+import { expiryAdvice } from "../repository/store/bucket-rules.ts";
 import { nearMisses } from "../source/select-streams.ts";
 import { type Context, throwIfCancelled } from "../system/context.ts";
 import { didYouMean } from "../text/nearest-name.ts";
@@ -70,13 +71,11 @@ export async function trySettings(
     : checks.flatMap(({ name, listed }) => (name === "server" && listed) || []);
   const found = listed.flatMap(({ account, streams }) => streams.map((stream) => ({ account, stream })));
 
-  const repositories = await tryAll(context, [
-    ["repository", () => describeRepository(checks, source)],
-    ...copies.map(({ name, repository }): Attempt => {
-      const openOther = (): Promise<Repository> => (source ? openCopy(source, repository, open) : open(repository));
-      return [`copy to ${name}`, () => tryCopy(context, repository, openOther)];
-    }),
-  ]);
+  const repositories = [...(await triedRepository(context, "repository", checks, source))];
+  for (const { name, repository } of copies) {
+    const openOther = (): Promise<Repository> => (source ? openCopy(source, repository, open) : open(repository));
+    repositories.push(...(await tryCopy(context, `copy to ${name}`, repository, openOther)));
+  }
   const ofAccounts = site?.allAccounts
     ? triedSite(checks, opened?.site, isCovered)
     : accounts.flatMap(({ label }) => triedUser(label, checks, isCovered));
@@ -140,25 +139,37 @@ async function describeRepository(checks: readonly CheckResult[], repository: Re
   const failed = checks.find(({ name, error }) => ["repository", "key", "store"].includes(name) && error);
   if (failed || !repository) throw failed?.error;
   const snapshots = (await repository.snapshots()).length;
-  // It must not keep an agent from starting: new backups are then needed all the more.
-  const expiry = checks.map(({ name, error, text }) => (name === "bucket" && error ? `; but ${text}` : "")).join("");
   const blind = repository.readsMessages
     ? ""
     : "; this key reads no messages, so the agent runs no drills and verifies no message data";
-  return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}${expiry}`;
+  return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
+}
+
+async function triedRepository(
+  context: Context,
+  what: string,
+  checks: readonly CheckResult[],
+  repository: Repository | undefined,
+): Promise<readonly Tried[]> {
+  // An expiry must not keep an agent from starting: new backups are then needed all the more.
+  const expiries = checks.flatMap(({ name, text, error }) =>
+    name === "bucket" && error ? { what, text, warning: expiryAdvice, error: undefined } : [],
+  );
+  return [...(await tryAll(context, [[what, () => describeRepository(checks, repository)]])), ...expiries];
 }
 
 async function tryCopy(
   context: Context,
+  what: string,
   settings: RepositorySettings,
   open: () => Promise<Repository>,
-): Promise<string> {
+): Promise<readonly Tried[]> {
   let copy: Repository | undefined;
   const checks = checkRepository(context, {
     address: settings.repository,
     openRepository: async () => (copy = await open()),
   });
-  return await describeRepository(await Array.fromAsync(checks), copy);
+  return await triedRepository(context, what, await Array.fromAsync(checks), copy);
 }
 
 interface Found {

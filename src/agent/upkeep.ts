@@ -28,6 +28,8 @@ export interface UpkeepResult {
   readonly text: string;
   /** It has found something wrong. */
   readonly failed: boolean;
+  /** Of a verification: why it cannot tell whether a lifecycle rule will delete the repository. */
+  readonly rulesHiddenBecause?: string | undefined;
 }
 
 /** Verifies the repository and writes down the result. */
@@ -35,10 +37,10 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
   const share = repository.readsMessages ? settings.verify.share : 0;
   // Without its report, the verification would be due again at once.
   const verified = await verifyAndReport(repository, { share, signal, mustReport: true });
-  const { snapshots, packs, read } = verified;
-  const found = findingsText(verified);
+  const { snapshots, packs, read, lifecycle } = verified;
+  const found = [findingsText(verified), lifecycle?.expiry?.text].filter(Boolean).join("; ");
   const text = `verified ${countText(snapshots, "snapshot")} and ${countText(packs, "pack")}, read ${read} of them: ${found || "nothing is wrong"}`;
-  return { text, failed: found !== "" };
+  return { text, failed: found !== "", rulesHiddenBecause: lifecycle?.hiddenBecause };
 }
 
 /** Does the same as `thinOut`, and writes that down. */

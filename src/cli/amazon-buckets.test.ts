@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { AgentProcess } from "../../test/support/agent-process.ts";
-import type { Stored } from "../../test/support/amazon-bucket.ts";
+import { lifecycleRule, type Stored } from "../../test/support/amazon-bucket.ts";
 import { BucketStory } from "../../test/support/bucket-story.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { startHttpProxy } from "../../test/support/http-proxy.ts";
@@ -24,16 +24,41 @@ const packsOf = (s3: UnrulyS3): readonly Stored[] =>
   [...s3.objects].flatMap(([key, stored]) => (key.includes("/packs/") ? stored : []));
 const largePacks = (s3: UnrulyS3): readonly Stored[] => packsOf(s3).filter(({ bytes }) => bytes.length > 128 * 1024);
 
-function startAgent({ server }: BucketStory, s3: UnrulyS3): AgentProcess {
+function startAgent({ server }: BucketStory, s3: UnrulyS3, ...more: readonly string[]): AgentProcess {
   return new AgentProcess(server.directory, server.path("relight.yaml"), [
     `server: ${server.server.url}`,
     `repository: s3://${s3.bucket}/nats`,
     `s3 endpoint: ${s3.endpoint}`,
     ...["listen: 127.0.0.1:0", "drill: false", "lose at most: 10s"],
+    ...more,
   ]);
 }
 
 describe("a repository in a bucket that answers like Amazon's", () => {
+  it("tells of a lifecycle rule that expires objects, from init to the agent's alarm and its end", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using story = await BucketStory.start(s3.bucket, s3.endpoint);
+    s3.amazon.lifecycle = lifecycleRule("");
+    s3.amazon.denied.add("s3:GetLifecycleConfiguration");
+    const rule = /the lifecycle rule "tidy up" deletes objects by their age/;
+    assert.match((await story.run(0, "init --no-encryption")).stderr, new RegExp(`^warning: ${rule.source}`));
+    const copy = `s3://${s3.bucket}/copy`;
+    await story.run(0, `init --no-encryption -r ${copy} --s3-endpoint ${s3.endpoint}`);
+    const copies = `copies: {far: {repository: "${copy}", s3 endpoint: "${s3.endpoint}", every: 2s}}`;
+    await using agent = startAgent(story, s3, "verify: {every: 2s}", copies);
+    for (const place of ["the repository", "the copy far"]) {
+      assert.match((await agent.says("alarm", new RegExp(`bucket of ${place} will delete`))).text, rule);
+    }
+
+    s3.amazon.lifecycle = lifecycleRule("other/");
+    await agent.says("alarm-ended", /bucket of the repository/);
+    await agent.says("alarm-ended", /bucket of the copy far/);
+    await agent.says("verification", /nothing is wrong/, agent.lines.length);
+    await agent.says("verification", /nothing is wrong/, agent.lines.length);
+    const unknown = agent.lines.filter(({ text }) => /it is unknown whether .* delete s3:..backups.nats/.test(text));
+    assert.equal(unknown.length, 1);
+  });
+
   it("RP-34 names archived packs, stores their data again, and restores them after the thaw that it suggests", async () => {
     await using s3 = await UnrulyS3.start();
     await using story = await backedUp(s3);
