@@ -64,6 +64,8 @@ export class AmazonBucket {
   keepsLocked = false;
   /** The rules of its lifecycle, as XML. */
   lifecycle = "";
+  /** Its policy denies uploads without these values of `x-amz-server-side-encryption` and of the header with the key. */
+  demandsEncryption: readonly [kind: string, key?: string] | undefined;
   pageSize = 20;
   /** What the user may not do, such as "s3:PutObjectRetention" or "kms:Decrypt". */
   readonly denied = new Set<string>();
@@ -100,10 +102,14 @@ export class AmazonBucket {
     const { method, query, headers } = request;
     const lacking = actionsOf(request).find((action) => this.denied.has(action));
     if (lacking) return s3Error(403, "AccessDenied", "", `User: relight is not authorized to perform: ${lacking}`);
-    const there =
-      method === "DELETE" || (method === "PUT" && query.get("x-id") === "PutObject")
-        ? this.objects.get(request.key)
-        : undefined;
+    const isUpload = method === "PUT" && query.get("x-id") === "PutObject";
+    const asked = ["", "-aws-kms-key-id"].flatMap((end) => headers[`x-amz-server-side-encryption${end}`] ?? []);
+    if (!isUpload && asked.length > 0) return s3Error(400, "InvalidArgument");
+    if (isUpload && this.demandsEncryption && `${asked}` !== `${this.demandsEncryption}`) {
+      const denial = "is not authorized to perform: s3:PutObject with an explicit deny in a resource-based policy";
+      return s3Error(403, "AccessDenied", "", `User: relight ${denial}`);
+    }
+    const there = method === "DELETE" || isUpload ? this.objects.get(request.key) : undefined;
     if (there && this.keptDays && +this.#clock() - +there.modified < this.keptDays * dayMs) {
       return s3Error(409, "ObjectLockedByBucketPolicy", "", "The object is locked by the bucket policy.");
     }

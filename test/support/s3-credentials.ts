@@ -6,6 +6,7 @@ const otherSources = [
   ...["AWS_PROFILE", "AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION"],
   ...["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE"],
   ...["AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CA_BUNDLE"],
+  "RELIGHT_S3_ENCRYPTION",
 ];
 
 /** Gives this process the credentials of the test servers, and no others. */

@@ -26,11 +26,10 @@ const whenKeys = {
 /** The settings of all kinds of store. `storeSettingsOf` reads their values, so they need no types. */
 function storeKeys(isCopy: boolean): object {
   const kinds: Readonly<Record<string, Kind<string>>> = { url: of.endpoint, file: of.path };
-  const entries = storeOptions.flatMap(({ words, value, key }) =>
-    key && (isCopy || !key.onlyForCopies)
-      ? [[words.join(" "), optional(kinds[value] ?? of.text, key.example, key.about)]]
-      : [],
-  );
+  const entries = storeOptions.flatMap(({ words, value, check, key }) => {
+    const kind = check ? of.checkedText(check.wanted, check.fits) : (kinds[value] ?? of.text);
+    return key && (isCopy || !key.onlyForCopies) ? [[words.join(" "), optional(kind, key.example, key.about)]] : [];
+  });
   return Object.fromEntries(entries);
 }
 

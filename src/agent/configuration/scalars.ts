@@ -13,6 +13,9 @@ import { type Kind, scalar, switchOf } from "./kinds.ts";
 
 export const text = scalar("a text", { type: "string" }, (typed) => typed);
 
+export const checkedText = (wanted: string, fits: (typed: string) => boolean): Kind<string> =>
+  scalar(wanted, { type: "string" }, (typed) => (fits(typed) ? typed : undefined));
+
 export const command = scalar("a command", { type: "string" }, (typed) => typed, { variables: "none" });
 
 /** A shell command that runs in the directory of the file. */

@@ -4,6 +4,8 @@ import type { Store } from "./store.ts";
 export interface StoreOption {
   /** What the value is, for the help. A "url" is checked and never shown. A "file" is relative to the agent's file. */
   readonly value: string;
+  /** Set if only some values are right. `wanted` names them in words. */
+  readonly check?: { readonly wanted: string; readonly fits: (value: string) => boolean };
   /** The help of the flag. Without it, there is no flag. */
   readonly help?: string;
   /** The help of the flag for the target of `copy`, which begins with `--to-`. Without it, there is no such flag. */

@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
 import { RelightError } from "../../../errors.ts";
 import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../../../system/proxies.ts";
+import type { Encryption } from "./s3-encryption.ts";
 
 export type Sdk = typeof import("@aws-sdk/client-s3");
 
@@ -11,6 +12,7 @@ export interface ClientSettings {
   readonly endpoint?: string | undefined;
   /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
   readonly profile?: string | undefined;
+  readonly encryption: Encryption;
 }
 
 export interface OpenClient {
@@ -47,7 +49,8 @@ const nothing = (): void => {};
 const silent = { debug: nothing, info: nothing, warn: nothing, error: nothing };
 
 /** Makes a client from what the AWS variables and files say now. Throws USAGE, and what finding credentials throws. */
-export async function openClient({ endpoint, profile }: ClientSettings, region?: string): Promise<OpenClient> {
+export async function openClient(settings: ClientSettings, region?: string): Promise<OpenClient> {
+  const { endpoint, profile, encryption } = settings;
   const sdk = await import("@aws-sdk/client-s3");
   const { env } = process;
   const ofProfile = await readProfile(profile);
@@ -76,6 +79,7 @@ export async function openClient({ endpoint, profile }: ClientSettings, region?:
     logger: silent,
   };
   const client = new sdk.S3Client(config);
+  useEncryption(client, encryption);
   useMd5(client);
   useHttpProxy(client);
   const { accessKeyId, secretAccessKey, sessionToken } = await client.config.credentials();
@@ -105,6 +109,20 @@ async function readBundle(path: string): Promise<string> {
       hint: "Correct AWS_CA_BUNDLE, or ca_bundle in the AWS profile.",
     });
   }
+}
+
+/** Every upload asks for it, and no other request may. A failure notes what was asked for, which its hint needs. */
+function useEncryption(client: S3Client, encryption: Encryption): void {
+  client.middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        if (commandName !== "PutObjectCommand") return await next(args);
+        return await next({ ...args, input: { ...args.input, ...encryption } }).catch((error: Error) => {
+          throw Object.assign(error, { upload: encryption });
+        });
+      },
+    { step: "initialize" },
+  );
 }
 
 /** Where Amazon demands a checksum, the SDK sends a CRC that many other servers reject. All of them take an MD5. */

@@ -3,6 +3,7 @@ import { Flag } from "../../../hints/flag.ts";
 import { ProxyFailure } from "../../../system/proxies.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
+import { type Encryption, encryptionForms } from "./s3-encryption.ts";
 
 /** An answer that no S3 server gives. */
 export class NotS3 extends Error {}
@@ -19,6 +20,8 @@ type Failure = Partial<S3ServiceException> &
     /** Where an archived object lies. */
     readonly StorageClass?: string;
     readonly AccessTier?: string;
+    /** Set if an upload has failed: the encryption that it asked for. */
+    readonly upload?: Encryption;
     readonly $metadata?: { readonly clockSkewCorrected?: boolean };
   };
 
@@ -153,12 +156,20 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     return failure("unusable", `the certificate of ${endpoint} is not trusted (${message})`, hint);
   }
   if (isOfKms(error) && !isTransient(error)) {
-    const hint = "Check that the bucket's KMS key is enabled, and allow this user kms:Decrypt and kms:GenerateDataKey.";
+    const key = error.upload?.SSEKMSKeyId ? `the KMS key of ${encryptionSetting}` : "the bucket's KMS key";
+    const hint = `Check that ${key} exists and is enabled, and allow this user kms:Decrypt and kms:GenerateDataKey.`;
     return failure(
       "permission",
       `the key that the bucket is encrypted with cannot be used (${name}: ${message})`,
       hint,
     );
+  }
+  if (error.upload && status !== 403 && isDeclined(error) && /encrypt|\bKMS\b|\bSSE\b/i.test(message)) {
+    const text = `the store refuses the upload for its server-side encryption (${name}: ${message})`;
+    return failure("other", text, `Set ${encryptionSetting} to what the server takes: ${encryptionForms}.`);
+  }
+  if (status === 403 && error.upload) {
+    return failure("permission", `the store refuses the upload (${name}: ${message})`, uploadHint(error));
   }
   if (status === 403) {
     // Amazon names the permission, but only to users of the bucket's own organisation.
@@ -189,6 +200,18 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
   }
   const hint = "Check the bucket, the credentials, --s3-endpoint and the network.";
   return failure("other", `${name}: ${message?.replaceAll(server, endpoint)}`, hint);
+}
+
+const encryptionSetting = "--s3-encryption (`s3 encryption` in the agent's file)";
+
+/** A policy that demands a header gives the same answer as a missing permission. At most Amazon tells them apart. */
+function uploadHint({ message, upload }: Failure): string {
+  const [, lacking = "s3:PutObject"] = /perform: (s3:\w+)/.exec(message) ?? [];
+  if (lacking !== "s3:PutObject") return `Allow this user ${lacking}.`;
+  const demand = upload?.ServerSideEncryption
+    ? `another server-side encryption than ${upload.SSEKMSKeyId ?? upload.ServerSideEncryption}`
+    : "the header x-amz-server-side-encryption";
+  return `The bucket's policy may demand ${demand}. Then set ${encryptionSetting} to AES256 or a KMS key, as it demands. Otherwise allow this user ${lacking}.`;
 }
 
 /** S3 servers send their errors as XML with a code. */

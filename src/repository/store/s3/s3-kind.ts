@@ -1,8 +1,11 @@
 import type { StoreKind } from "../store-kind.ts";
+import { encryptionForms, encryptionOf } from "./s3-encryption.ts";
 
 export interface S3Settings {
   /** The URL of an S3 server other than Amazon's. */
   readonly s3Endpoint?: string | undefined;
+  /** The server-side encryption of uploads: "AES256", "aws:kms", a KMS key, or "none". Default: $RELIGHT_S3_ENCRYPTION. */
+  readonly s3Encryption?: string | undefined;
   /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
   readonly s3Profile?: string | undefined;
 }
@@ -19,6 +22,17 @@ export const s3Kind: StoreKind<S3Settings> = {
       key: { example: "https://minio.example.com", about: "An S3 server that is not Amazon's." },
       variables: ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"],
     },
+    s3Encryption: {
+      value: "AES256|key",
+      check: { wanted: encryptionForms, fits: (value) => encryptionOf(value) !== undefined },
+      help: "server-side encryption to ask for: AES256, aws:kms or a KMS key (default: $RELIGHT_S3_ENCRYPTION)",
+      targetHelp: "its server-side encryption",
+      key: {
+        example: "AES256",
+        about: `Server-side encryption that each upload asks for: ${encryptionForms}.`,
+      },
+      variables: ["RELIGHT_S3_ENCRYPTION"],
+    },
     s3Profile: {
       value: "name",
       targetHelp: "AWS profile with its credentials (default: $AWS_PROFILE)",
@@ -29,8 +43,8 @@ export const s3Kind: StoreKind<S3Settings> = {
       },
     },
   },
-  async open(address, { s3Endpoint, s3Profile, retryTimeoutMs }) {
+  async open(address, { s3Endpoint, s3Encryption, s3Profile, retryTimeoutMs }) {
     const { s3Store } = await import("./s3-store.ts");
-    return s3Store(address, { endpoint: s3Endpoint, profile: s3Profile, retryTimeoutMs });
+    return s3Store(address, { endpoint: s3Endpoint, encryption: s3Encryption, profile: s3Profile, retryTimeoutMs });
   },
 };

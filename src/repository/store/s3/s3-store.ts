@@ -4,23 +4,30 @@ import type { RemoteOptions } from "../remote/remote-connection.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { S3BriefObjects } from "./s3-brief-objects.ts";
 import { type ClientSettings, openClient } from "./s3-client.ts";
+import { type Encryption, encryptionForms, encryptionOf } from "./s3-encryption.ts";
 import { s3Failure } from "./s3-errors.ts";
 import { type KnownBucket, S3Service } from "./s3-service.ts";
 import { S3Writer } from "./s3-writer.ts";
 
+export interface S3Options extends Pick<ClientSettings, "endpoint" | "profile">, RemoteOptions {
+  /** See `S3Settings`. */
+  readonly encryption?: string | undefined;
+}
+
 /**
  * `address`: "s3://bucket/prefix". Credentials and region come from the standard AWS variables, profiles and roles. Throws
- * USAGE for a malformed address.
+ * USAGE for a malformed address or setting.
  */
-export function s3Store(address: string, options: ClientSettings & RemoteOptions = {}): RemoteStore {
+export function s3Store(address: string, options: S3Options = {}): RemoteStore {
   const [, bucket, folder] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(address) ?? [];
   if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
   const endpoint = options.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
+  const settings = { endpoint, profile: options.profile, encryption: chosenEncryption(options.encryption) };
   const writer = new S3Writer();
   const known: KnownBucket = { name: bucket, endpoint, writer, brief: new S3BriefObjects(writer, clockOf(options)) };
   const connect = async (): Promise<S3Service> => {
     try {
-      return new S3Service(await openClient({ endpoint, profile: options.profile }, known.region), known);
+      return new S3Service(await openClient(settings, known.region), known);
     } catch (error) {
       throw isRelightError(error) ? error : s3Failure(error, endpoint);
     }
@@ -28,4 +35,12 @@ export function s3Store(address: string, options: ClientSettings & RemoteOptions
   const prefix = folder ? `${folder}/` : "";
   // Many makers' servers have this API, often behind a proxy, and they promise less than Amazon does.
   return new RemoteStore({ address, bucket, prefix, connect, listsLate: true, hasUndatedAnswers: true }, options);
+}
+
+function chosenEncryption(setting = process.env.RELIGHT_S3_ENCRYPTION): Encryption {
+  const encryption = encryptionOf(setting || "none");
+  if (encryption) return encryption;
+  throw new RelightError("USAGE", `the server-side encryption must be ${encryptionForms}`, {
+    hint: "Correct --s3-encryption or RELIGHT_S3_ENCRYPTION.",
+  });
 }
