@@ -35,6 +35,8 @@ export class UnrulyS3 implements AsyncDisposable {
   listedLate = 0;
   /** A truncated list does not say where it goes on. */
   omitsTokens = false;
+  /** It takes the bucket only from the host name. Tests reach such names through `startHttpProxy`. */
+  isVirtualHosted = false;
   /** Its clock, of which S3 tells whole seconds. */
   clock: () => Date = () => new Date();
   readonly #changes: string[] = [];
@@ -71,9 +73,12 @@ export class UnrulyS3 implements AsyncDisposable {
   async #handle(message: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = Buffer.concat(await message.toArray());
     const url = new URL(message.url ?? "", this.endpoint);
-    const [, bucket, key = ""] = /^\/([^/]*)\/?(.*)$/.exec(decodeURIComponent(url.pathname)) ?? [];
+    const isInHost = this.isVirtualHosted && message.headers.host?.startsWith(`${this.bucket}.`);
+    const path = (isInHost ? `/${this.bucket}` : "") + decodeURIComponent(url.pathname);
+    const [, bucket, key = ""] = /^\/([^/]*)\/?(.*)$/.exec(path) ?? [];
     const request: S3Request = { method: message.method ?? "", key, query: url.searchParams, headers: message.headers };
     this.requests.push(request);
+    if (this.isVirtualHosted && !isInHost) return send(response, s3Error(403, "SecondLevelDomainForbidden"));
     const fault = await this.fault(request);
     const answer = (): Answer => (bucket === this.bucket ? this.#answer(request, body) : s3Error(404, "NoSuchBucket"));
     if (fault === "busy") return send(response, s3Error(503, "SlowDown"));

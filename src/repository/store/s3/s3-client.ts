@@ -12,6 +12,7 @@ export interface ClientSettings {
   readonly endpoint?: string | undefined;
   /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
   readonly profile?: string | undefined;
+  readonly isPathStyle: boolean;
   readonly encryption: Encryption;
 }
 
@@ -50,18 +51,19 @@ const silent = { debug: nothing, info: nothing, warn: nothing, error: nothing };
 
 /** Makes a client from what the AWS variables and files say now. Throws USAGE, and what finding credentials throws. */
 export async function openClient(settings: ClientSettings, region?: string): Promise<OpenClient> {
-  const { endpoint, profile, encryption } = settings;
+  const { endpoint, profile, isPathStyle, encryption } = settings;
   const sdk = await import("@aws-sdk/client-s3");
   const { env } = process;
   const ofProfile = await readProfile(profile);
-  // Most other servers have no host names for buckets, and accept any region.
+  // Most other servers accept any region.
   const named = region || env.AWS_REGION || env.AWS_DEFAULT_REGION || ofProfile.region || (endpoint && "us-east-1");
   const bundle = env.AWS_CA_BUNDLE || ofProfile.ca_bundle;
   // The agent decides for each host, because it also carries the requests for credentials.
   const needsAgent = bundle || env.https_proxy || env.HTTPS_PROXY;
   const config: S3ClientConfig & { readonly ignoreCache: boolean } = {
     ...(named ? { region: named } : {}),
-    ...(endpoint ? { endpoint, forcePathStyle: true } : {}),
+    ...(endpoint ? { endpoint } : {}),
+    forcePathStyle: isPathStyle,
     ...(profile === undefined ? {} : { profile }),
     // Otherwise the SDK reads the credentials file once in the life of a process.
     ignoreCache: true,

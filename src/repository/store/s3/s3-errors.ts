@@ -15,6 +15,8 @@ type Failure = Partial<S3ServiceException> &
   Error & {
     /** The system's error code, such as "ECONNREFUSED". */
     readonly code?: string;
+    /** The name that could not be resolved. */
+    readonly hostname?: string;
     /** The bucket's region. */
     readonly Region?: string;
     /** Where an archived object lies. */
@@ -64,7 +66,12 @@ export const areCredentialsRefused = (error: unknown): boolean => refusedCredent
 /** The server has understood the request and will not do it. Neither a retry nor another client would change that. */
 export const isDeclined = (error: unknown): boolean =>
   (statusOf(error) ?? 0) >= 400 &&
-  !(isTransient(error) || areCredentialsRefused(error) || isElsewhere(error as Failure));
+  !(
+    isTransient(error) ||
+    areCredentialsRefused(error) ||
+    isElsewhere(error as Failure) ||
+    wantsHostName(error as Failure)
+  );
 
 /** The credentials are good, but do not permit the request. */
 export const isDenied = (error: unknown): boolean => statusOf(error) === 403 && isDeclined(error);
@@ -85,6 +92,11 @@ export const isKept = (error: unknown): boolean =>
   isDeclined(error) &&
   !isForeign(error as Failure) &&
   !/^(?:AllAccessDisabled|AccountProblem|RequestTimeTooSkewed)$/.test((error as Failure).name);
+
+/** Alibaba's OSS, Tencent's COS and Huawei's OBS say so in these ways. */
+const wantsHostName = ({ name, message = "" }: Failure): boolean =>
+  /^(?:SecondLevelDomainForbidden|PathStyleDomainForbidden|VirtualHostDomainRequired)$/.test(name) ||
+  /\bvirtual[ -]host/i.test(message);
 
 /** A key that is disabled or deleted gives 400, and a missing permission 403. */
 const isOfKms = ({ name, message = "" }: Failure): boolean => name.startsWith("KMS.") || /\bkms:[A-Z]/.test(message);
@@ -119,6 +131,10 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
       `${name}: ${message}`,
       headerOf(error, "x-amz-delete-marker") === "true" ? hint : undefined,
     );
+  }
+  if (wantsHostName(error)) {
+    const hint = "Set --s3-addressing (`s3 addressing` in the agent's file) to virtual.";
+    return failure("unusable", `${endpoint} wants the bucket in the host name (${name}: ${message})`, hint);
   }
   if (isLocked(error)) return failure("locked", `the object is locked (${name})`);
   if (status === 412) return failure("exists", `${name}: ${message}`);
@@ -183,6 +199,12 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     return failure("other", `the server lacks something that a repository needs: ${message}`);
   }
   if (connection.test(code) || name === "TimeoutError") {
+    const { hostname } = error;
+    if (hostname?.endsWith(`.${URL.parse(server)?.hostname}`)) {
+      const hint =
+        "Check the network, the bucket's name and --s3-endpoint. If the server has no host names for buckets, set --s3-addressing to path.";
+      return failure("unusable", `${hostname} cannot be reached (${code})`, hint);
+    }
     const hint = "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL.";
     return failure("unusable", `${endpoint} cannot be reached (${code || message})`, hint);
   }

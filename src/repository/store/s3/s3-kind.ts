@@ -1,9 +1,12 @@
 import type { StoreKind } from "../store-kind.ts";
+import { addressingForms, isAddressing } from "./s3-addressing.ts";
 import { encryptionForms, encryptionOf } from "./s3-encryption.ts";
 
 export interface S3Settings {
   /** The URL of an S3 server other than Amazon's. */
   readonly s3Endpoint?: string | undefined;
+  /** "path" or "virtual". Default: $RELIGHT_S3_ADDRESSING, or else "path" with an endpoint and "virtual" at Amazon. */
+  readonly s3Addressing?: string | undefined;
   /** The server-side encryption of uploads: "AES256", "aws:kms", a KMS key, or "none". Default: $RELIGHT_S3_ENCRYPTION. */
   readonly s3Encryption?: string | undefined;
   /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
@@ -21,6 +24,18 @@ export const s3Kind: StoreKind<S3Settings> = {
       targetHelp: "its S3 server",
       key: { example: "https://minio.example.com", about: "An S3 server that is not Amazon's." },
       variables: ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"],
+    },
+    s3Addressing: {
+      value: "path|virtual",
+      check: { wanted: addressingForms, fits: isAddressing },
+      help: "whether the bucket is in the URL's path or host (default: $RELIGHT_S3_ADDRESSING, or path with an endpoint)",
+      targetHelp: "its addressing style",
+      key: {
+        example: "virtual",
+        about:
+          "`path` for host/bucket, `virtual` for bucket.host; default: `path` with an endpoint, otherwise `virtual`.",
+      },
+      variables: ["RELIGHT_S3_ADDRESSING"],
     },
     s3Encryption: {
       value: "AES256|key",
@@ -43,8 +58,14 @@ export const s3Kind: StoreKind<S3Settings> = {
       },
     },
   },
-  async open(address, { s3Endpoint, s3Encryption, s3Profile, retryTimeoutMs }) {
+  async open(address, { s3Endpoint, s3Addressing, s3Encryption, s3Profile, retryTimeoutMs }) {
     const { s3Store } = await import("./s3-store.ts");
-    return s3Store(address, { endpoint: s3Endpoint, encryption: s3Encryption, profile: s3Profile, retryTimeoutMs });
+    return s3Store(address, {
+      endpoint: s3Endpoint,
+      addressing: s3Addressing,
+      encryption: s3Encryption,
+      profile: s3Profile,
+      retryTimeoutMs,
+    });
   },
 };

@@ -2,6 +2,7 @@ import { isRelightError, RelightError } from "../../../errors.ts";
 import { clockOf } from "../../../system/context.ts";
 import type { RemoteOptions } from "../remote/remote-connection.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
+import { isPathStyle } from "./s3-addressing.ts";
 import { S3BriefObjects } from "./s3-brief-objects.ts";
 import { type ClientSettings, openClient } from "./s3-client.ts";
 import { type Encryption, encryptionForms, encryptionOf } from "./s3-encryption.ts";
@@ -10,7 +11,8 @@ import { type KnownBucket, S3Service } from "./s3-service.ts";
 import { S3Writer } from "./s3-writer.ts";
 
 export interface S3Options extends Pick<ClientSettings, "endpoint" | "profile">, RemoteOptions {
-  /** See `S3Settings`. */
+  /** See `S3Settings` for these two. */
+  readonly addressing?: string | undefined;
   readonly encryption?: string | undefined;
 }
 
@@ -22,7 +24,12 @@ export function s3Store(address: string, options: S3Options = {}): RemoteStore {
   const [, bucket, folder] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(address) ?? [];
   if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
   const endpoint = options.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
-  const settings = { endpoint, profile: options.profile, encryption: chosenEncryption(options.encryption) };
+  const settings = {
+    endpoint,
+    profile: options.profile,
+    isPathStyle: isPathStyle(options.addressing ?? process.env.RELIGHT_S3_ADDRESSING, bucket, endpoint),
+    encryption: chosenEncryption(options.encryption),
+  };
   const writer = new S3Writer();
   const known: KnownBucket = { name: bucket, endpoint, writer, brief: new S3BriefObjects(writer, clockOf(options)) };
   const connect = async (): Promise<S3Service> => {
