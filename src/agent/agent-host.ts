@@ -4,6 +4,7 @@ import { shellCommand } from "../hints/shell-command.ts";
 import type { Failure } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
+import { storeWords } from "../repository/store/store-kinds.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import type { RenewedCertificate } from "./listen.ts";
 import type { RepositoryView } from "./repository-view.ts";
@@ -74,9 +75,9 @@ export interface AgentPage extends AsyncDisposable {
 }
 
 /** The catalogue's hints name flags, which the agent does not take. */
-const hints: Partial<Record<ErrorCode, (address: string) => string>> = {
-  REPOSITORY_NOT_FOUND: (address) =>
-    `Correct the address, or make the repository: ${shellCommand`relight init -r ${address}`}`,
+const hints: Partial<Record<ErrorCode, (settings: RepositorySettings) => string>> = {
+  REPOSITORY_NOT_FOUND: (settings) =>
+    `Correct the address, or make the repository: ${shellCommand`relight init ${{ typed: storeWords(settings) }}`}`,
   WRONG_KEY: () => "Correct its `password file`, `password command` or `identity`, or $RELIGHT_PASSWORD.",
 };
 
@@ -92,7 +93,7 @@ export async function openConfigured(
   try {
     return await host.openRepository(settings, wrap);
   } catch (error) {
-    const hint = isRelightError(error) ? hints[error.code]?.(settings.repository) : undefined;
+    const hint = isRelightError(error) ? hints[error.code]?.(settings) : undefined;
     if (!isRelightError(error) || hint === undefined) throw error;
     throw new RelightError(error.code, error.message, { context: error.context, cause: error, hint });
   }

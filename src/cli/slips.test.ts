@@ -9,6 +9,7 @@ import { findJwt, findSeed } from "../jetstream/connection/load-credentials.ts";
 import { spellingsOf } from "../repository/packs/seen-password.ts";
 import { Repository } from "../repository/repository.ts";
 import { respelled } from "../repository/store/other-spellings.ts";
+import { siteStore } from "../repository/store/site-store.ts";
 import { isStoreUrl, openStore } from "../repository/store/store-kinds.ts";
 import { localDirectory } from "./options/local-directory.ts";
 import { readPlanFile } from "./read-plan-file.ts";
@@ -24,6 +25,14 @@ describe("an address that looks remote", () => {
     ] as const) {
       assert.deepEqual([isStoreUrl(typed), respelled(typed)], [true, meant]);
     }
+  });
+
+  it("keeps its server or its flags, so that hints lead to the same store", async () => {
+    const spelled = await openStore("s3:minio:9000/b/p");
+    assert.equal(spelled.address, "s3:https://minio:9000/b/p");
+    assert.equal((await openStore(spelled.address)).address, spelled.address);
+    const flagged = await openStore("s3://b/p", { s3Endpoint: "https://minio:9000", azureAccount: "other" });
+    assert.deepEqual(siteStore(flagged, { number: 2 }).flags, ["--s3-endpoint", "https://minio:9000"]);
   });
 
   it("is refused otherwise, and never becomes a directory", async () => {

@@ -13,6 +13,7 @@ import type { ConnectionFlags } from "../../jetstream/connection/resolve-connect
 import { Repository } from "../../repository/repository.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import { doubtAbout } from "../../repository/sites/site-questions.ts";
+import { storeWords } from "../../repository/store/store-kinds.ts";
 import type { EventContext } from "../../system/context.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
 import { userLine } from "../../web/server/access/passwords.ts";
@@ -66,10 +67,11 @@ export async function makeConfiguration(
   const passwordFile = join(dirname(file), "password");
   const { isEmpty, isCopyEmpty, password, ...given } = await gather(context, { ...request, passwordFile }, questions);
   const { place, webUser } = given;
-  if (isEmpty && given.copy && !isCopyEmpty) {
+  const [copy] = settingsOf(given, file).copies;
+  if (isEmpty && copy && !isCopyEmpty) {
     const key: RepositoryFlags = password === undefined ? request.repository : { passwordFile };
     const words = optionWords({ passwordFile: key.passwordFile, identity: key.identity });
-    const warning = `If the repository was lost, restore from the copy first: ${shellCommand`relight snapshots -r ${String(given.copy.repository)} ${words}`}`;
+    const warning = `If the repository was lost, restore from the copy first: ${shellCommand`relight snapshots ${{ typed: [...storeWords(copy.repository), ...words] }}`}`;
     context.onEvent?.({
       what: "copy",
       text: "it may have backups that the new repository lacks",

@@ -164,7 +164,7 @@ function leftOf(
   if (steps.length === 0) return [];
   return [
     ...steps.map(({ kind, why }) => `${kind}: ${why}`),
-    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --backups ${backups} -r ${repository?.store.address}`}`,
+    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --backups ${backups} -r ${repository?.store.address} ${{ typed: repository?.store.flags ?? [] }}`}`,
   ];
 }
 

@@ -79,6 +79,18 @@ describe("a thorough check", () => {
     });
   });
 
+  it("goes to the server that the address names, and not to the default one", async () => {
+    await using server = await UnrulyS3.start();
+    await using other = await UnrulyS3.start();
+    const words = "may not use backups at team-x";
+    server.fault = ({ headers }) =>
+      Number(headers["content-length"]) > 1_000_000 ? s3Error(403, "AccessDenied", "", words) : undefined;
+    const address = `s3:${server.endpoint}/${server.bucket}/team-x`;
+    const { report, error } = await tryStore({}, address, (one) => openStore(one, { s3Endpoint: other.endpoint }));
+    assert.deepEqual([other.requests.length, error?.code, server.objects.size], [0, "STORE_DENIED", 0]);
+    assert.doesNotMatch(JSON.stringify(report), /backups|team-x|127\.0/);
+  });
+
   it("finds a store's faults, stays below its own prefix, and names no bucket, host or user", async () => {
     await using server = await UnrulyS3.start();
     server.listedLate = 2;

@@ -4,6 +4,7 @@ import { asRelightError, type ErrorCode, ignoring, type RelightError } from "../
 import type { BucketRules } from "../../repository/store/bucket-rules.ts";
 import { type StoreTrait, storeTrials } from "../../repository/store/conformance.ts";
 import { tryDelete } from "../../repository/store/deletions.ts";
+import { respelled } from "../../repository/store/other-spellings.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { type Context, clockOf, throwIfCancelled } from "../../system/context.ts";
@@ -41,16 +42,18 @@ export interface TriedStore {
 }
 
 /**
- * Runs the conformance suite in a new folder below `address`, and deletes what it has written. `open` makes a new client
+ * Runs the conformance suite in a new folder below `typed`, and deletes what it has written. `open` makes a new client
  * each time. Throws CANCELLED, and what `open` throws.
  */
 export async function tryStore(
   context: Context,
-  address: string,
+  typed: string,
   open: (address: string) => Promise<Store>,
 ): Promise<TriedStore> {
   const clock = clockOf(context);
   const folder = `check-${randomBytes(8).toString("hex")}`;
+  // Below the typed name of a directory there is no repository, so that name could be taken for a remote place.
+  const { address } = await open(typed);
   const place = await open(`${address.replace(/\/+$/, "")}/${folder}`);
   const trials: TrialResult[] = [];
   let error: RelightError | undefined;
@@ -92,8 +95,11 @@ async function cleanUp(place: Store): Promise<number> {
 
 /** Stores repeat the names of users, buckets and hosts in their errors. Pure. */
 export function withoutNames(text: string, address: string): string {
-  const [, bucket, prefix] = /^[^/]+:\/\/([^/]+)\/?(.*?)\/?check-[0-9a-f]{16}/.exec(address) ?? [];
-  const own = [bucket, prefix].flatMap((name) => (name ? name.replace(/[^\w]/g, "\\$&") : []));
+  const { address: url = address, s3Endpoint = "" } = respelled(address) ?? {};
+  const [, bucket, prefix] = /^[^/]+:\/\/([^/]+)\/?(.*?)\/?check-[0-9a-f]{16}/.exec(url) ?? [];
+  const own = [bucket, prefix, URL.parse(s3Endpoint)?.hostname].flatMap((name) =>
+    name ? name.replace(/[^\w]/g, "\\$&") : [],
+  );
   const named = [
     String.raw`\b[a-z][a-z0-9+]*://\S+|\barn:\S+|\S+@\S+`,
     // Hosts, addresses, and the long ids of keys and accounts.

@@ -26,10 +26,10 @@ export async function refuseToHideBackups(source: Repository, target: Repository
     if (record && restore.backups.some((time) => time < record.takenAt)) missed.add(keyOf(restore));
   }
   if (missed.size === 0) return;
-  const [site, { address }] = [target.site?.name ?? "", target.store];
+  const [site, { address, flags = [] }] = [target.site?.name ?? "", target.store];
   const text = `${address} has newer backups of ${shortNameList([...missed])} than the servers were restored from, and this copy would hide them`;
   throw new RelightError("SITE_MISMATCH", text, {
     context: { site },
-    hint: hintWith`First back the servers up there, which reports what they lack: ${suggested`relight backup --site ${site} -r ${address}`}`,
+    hint: hintWith`First back the servers up there, which reports what they lack: ${suggested`relight backup --site ${site} -r ${address} ${{ typed: flags }}`}`,
   });
 }

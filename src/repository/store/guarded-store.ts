@@ -7,6 +7,7 @@ export function changedStore(store: Store, methods: Partial<Store>): Store {
   const { renewLocks, rules, listEnds, lookUp } = store;
   return {
     address: store.address,
+    flags: store.flags,
     list: (...request) => store.list(...request),
     ...(listEnds && { listEnds: listEnds.bind(store) }),
     ...(lookUp && { lookUp: lookUp.bind(store) }),

@@ -40,6 +40,7 @@ export function siteStore(store: Store, { number, aside, setAside = [], restored
   };
   return {
     address: store.address,
+    flags: store.flags,
     asOf: store.asOf,
     now: () => store.now(),
     list: async (prefix, after, isKnown) =>

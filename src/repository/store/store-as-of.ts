@@ -10,7 +10,7 @@ import { folderOf, originalOf } from "./versions.ts";
  * versions.
  */
 export function storeAsOf(store: Store, time: Date): Store {
-  const { address, history, archive } = store;
+  const { address, flags, history, archive } = store;
   const keepsNone = (): RelightError =>
     new RelightError("USAGE", `${address} keeps no versions, so it cannot be opened as it was`, {
       hint: `${Flag.asOf} needs a storage bucket with versioning. For an earlier state of a stream, name a snapshot or a time.`,
@@ -45,6 +45,7 @@ export function storeAsOf(store: Store, time: Date): Store {
   };
   return {
     address,
+    flags,
     archive,
     asOf: time,
     put: refuse,

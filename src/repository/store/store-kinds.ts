@@ -1,10 +1,12 @@
 import { RelightError } from "../../errors.ts";
+import { optionWords } from "../../hints/suggested-commands.ts";
 import { hasUserInfo, redactUrl } from "../../text/redact-url.ts";
 import { azureKind } from "./azure/azure-kind.ts";
 import type { AzureSettings } from "./azure/azure-settings.ts";
 import { diskKind } from "./disk/disk-kind.ts";
 import { gcsKind } from "./gcs/gcs-kind.ts";
 import type { GcsSettings } from "./gcs/gcs-settings.ts";
+import { changedStore } from "./guarded-store.ts";
 import { loggedStore } from "./logged-store.ts";
 import { holdsRepository, respelled, seemsRemote, unclearAddress } from "./other-spellings.ts";
 import { type S3Settings, s3Kind } from "./s3/s3-kind.ts";
@@ -44,6 +46,12 @@ export const storeSettingsOf = (find: (option: NamedStoreOption) => unknown): St
 export const storeFlagsOf = (settings: StoreSettings): StoreSettings =>
   storeSettingsOf(({ name, help }) => help && settings[name]);
 
+/** The flags that lead a suggested command to a store that is not open. */
+export const storeWords = (settings: StoreSettings & { readonly repository: string }): readonly string[] => [
+  ...["-r", settings.repository],
+  ...optionWords({ ...storeFlagsOf(settings) }),
+];
+
 const schemeOf = (address: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(address)?.[1];
 
 const kindOf = (address: string): StoreKind | undefined => kinds.find(({ scheme }) => scheme === schemeOf(address));
@@ -72,8 +80,16 @@ export async function openStore(address: string, options: StoreSettings & RetryO
   if (kind === diskKind && isStoreUrl(address)) {
     const meant = respelled(address);
     if (meant === undefined) throw unclearAddress(address, addressForms);
-    return await openStore(meant.address, { ...options, s3Endpoint: meant.s3Endpoint ?? options.s3Endpoint });
+    // The address of an S3 store keeps its server, because commands and hints open it again.
+    return await (meant.s3Endpoint ? openAs(s3Kind, address, options) : openStore(meant.address, options));
   }
   if (kind === undefined) throw new RelightError("USAGE", `${address}: a repository must be ${addressForms}`);
-  return loggedStore(await kind.open(address, options));
+  return await openAs(kind, address, options);
+}
+
+async function openAs(kind: StoreKind, address: string, options: StoreSettings & RetryOptions): Promise<Store> {
+  const store = loggedStore(await kind.open(address, options));
+  const own = storeSettingsOf(({ name }) => name in kind.options && options[name]);
+  const flags = optionWords({ ...storeFlagsOf(own) });
+  return flags.length > 0 ? changedStore(store, { flags }) : store;
 }

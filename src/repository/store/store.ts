@@ -75,8 +75,10 @@ export interface ByteRange {
  * OBJECT_ARCHIVED, and never OBJECT_MISSING: callers take a missing object for damage.
  */
 export interface Store {
-  /** The address for messages: a path, or "s3://bucket/prefix". It must not contain a secret. */
+  /** A path, or "s3://bucket/prefix". It has the server if it was typed with one, and must not contain a secret. */
   readonly address: string;
+  /** The flags that a suggested command needs beside the address to open the same store. */
+  readonly flags?: readonly string[] | undefined;
   /**
    * Lists all objects whose names begin with `prefix`, sorted by name. It may leave out the names up to `after`, and those
    * that the caller knows.

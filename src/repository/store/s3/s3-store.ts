@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { clockOf } from "../../../system/context.ts";
+import { respelled } from "../other-spellings.ts";
 import type { RemoteOptions } from "../remote/remote-connection.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { isPathStyle } from "./s3-addressing.ts";
@@ -17,13 +18,15 @@ export interface S3Options extends Pick<ClientSettings, "endpoint" | "profile">,
 }
 
 /**
- * `address`: "s3://bucket/prefix". Credentials and region come from the standard AWS variables, profiles and roles. Throws
+ * `typed`: "s3://bucket/prefix" or "s3:https://host/bucket/prefix". Credentials and region come from the standard AWS variables, profiles and roles. Throws
  * USAGE for a malformed address or setting.
  */
-export function s3Store(address: string, options: S3Options = {}): RemoteStore {
-  const [, bucket, folder] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(address) ?? [];
+export function s3Store(typed: string, options: S3Options = {}): RemoteStore {
+  const { address: url = typed, s3Endpoint: server } = respelled(typed) ?? {};
+  const address = server ? url.replace("s3://", () => `s3:${server}/`) : url;
+  const [, bucket, folder] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(url) ?? [];
   if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
-  const endpoint = options.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
+  const endpoint = server ?? options.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
   const settings = {
     endpoint,
     profile: options.profile,
