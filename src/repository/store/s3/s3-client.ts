@@ -4,6 +4,7 @@ import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
 import { RelightError } from "../../../errors.ts";
 import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../../../system/proxies.ts";
 import type { Encryption } from "./s3-encryption.ts";
+import { CredentialsFailure } from "./s3-errors.ts";
 
 export type Sdk = typeof import("@aws-sdk/client-s3");
 
@@ -81,10 +82,11 @@ export async function openClient(settings: ClientSettings, region?: string): Pro
     logger: silent,
   };
   const client = new sdk.S3Client(config);
+  useCredentials(client);
   useEncryption(client, encryption);
   useMd5(client);
   useHttpProxy(client);
-  const { accessKeyId, secretAccessKey, sessionToken } = await client.config.credentials();
+  const { accessKeyId, secretAccessKey, sessionToken } = await credentialsOf(client);
   return { sdk, client, region, fingerprint: md5Of(`${accessKeyId} ${secretAccessKey} ${sessionToken}`) };
 }
 
@@ -111,6 +113,22 @@ async function readBundle(path: string): Promise<string> {
       hint: "Correct AWS_CA_BUNDLE, or ca_bundle in the AWS profile.",
     });
   }
+}
+
+const credentialsOf = (client: S3Client): ReturnType<S3Client["config"]["credentials"]> =>
+  client.config.credentials().catch((cause: unknown) => {
+    throw new CredentialsFailure(cause);
+  });
+
+/** The SDK renews credentials within a request, where a refusal by STS would pass for one by the bucket. */
+function useCredentials(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => async (args) => {
+      await credentialsOf(client);
+      return await next(args);
+    },
+    { step: "initialize", priority: "high" },
+  );
 }
 
 /** Every upload asks for it, and no other request may. A failure notes what was asked for, which its hint needs. */

@@ -4,7 +4,7 @@ import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { type S3Fault, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import type { ErrorCode, RelightError } from "../../../errors.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { s3Failure } from "./s3-errors.ts";
+import { CredentialsFailure, s3Failure } from "./s3-errors.ts";
 import { s3Store } from "./s3-store.ts";
 
 const address = "s3://backups/nats";
@@ -112,7 +112,7 @@ describe("an S3 store that cannot be used", () => {
       /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/,
     );
     assert.match(await errorText(system("EPROTO")), /STORE_FAILED: .*does not answer like an S3 server.*https/);
-    const none = Object.assign(new Error("none"), { name: "CredentialsProviderError" });
+    const none = new CredentialsFailure(new Error("Could not load credentials from any providers"));
     assert.match(await errorText(none), /STORE_DENIED: .*no credentials.*AWS_ACCESS_KEY_ID/);
   });
 });

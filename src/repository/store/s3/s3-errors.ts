@@ -2,6 +2,7 @@ import type { S3ServiceException } from "@aws-sdk/client-s3";
 import { Flag } from "../../../hints/flag.ts";
 import { ProxyFailure } from "../../../system/proxies.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
+import { firstLine } from "../remote/network-failure.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
 import { type Encryption, encryptionForms } from "./s3-encryption.ts";
 
@@ -10,6 +11,13 @@ export class NotS3 extends Error {}
 
 /** A truncated response body. */
 export class TruncatedBody extends Error {}
+
+/** The SDK got no credentials from their source, such as STS or SSO. The store was not asked. */
+export class CredentialsFailure extends Error {
+  constructor(cause: unknown) {
+    super("no credentials", { cause });
+  }
+}
 
 type Failure = Partial<S3ServiceException> &
   Error & {
@@ -56,7 +64,6 @@ const refusedCredentials = [
   "InvalidAccessKeyId",
   "SignatureDoesNotMatch",
   "InvalidToken",
-  "CredentialsProviderError",
   "InvalidClientTokenId",
   ...expiredCredentials,
 ];
@@ -114,15 +121,53 @@ export function otherRegion(cause: unknown): string | undefined {
   return error.Region ?? headerOf(error, "x-amz-bucket-region");
 }
 
+const lacksRegion = ({ message, $metadata }: Failure): boolean =>
+  $metadata === undefined && /^(?:Region (?:is missing|not accepted)|Invalid region)/i.test(message);
+
+const checkKeys = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.";
+const checkProxy = "Check HTTPS_PROXY or HTTP_PROXY, with its user and password. Or list the host in NO_PROXY.";
+const checkCertificate =
+  "Check the server's name and certificate. For an authority of your own, set AWS_CA_BUNDLE to its file.";
+const setRegion =
+  "Set AWS_REGION to the bucket's region, such as eu-central-1. For a server other than Amazon's, set --s3-endpoint.";
+
+/** Gives the SDK's own reason. */
+function credentialsFailure(cause: Failure): RemoteFailure {
+  const { name, message } = cause;
+  if (/^Could not load credentials from any providers/.test(message)) {
+    return new RemoteFailure("no credentials", "no credentials for it were found", checkKeys, { cause });
+  }
+  // The arguments of a `credential_process` may be secret.
+  const said = firstLine(message).replace(/Command failed: .*/, "the profile's credential_process has failed");
+  const words = statusOf(cause) === undefined ? said || cause.code : `${name}: ${said}`;
+  const reason = isTransient(cause) ? "transient" : expiredCredentials.includes(name) ? "expired" : "no credentials";
+  return new RemoteFailure(reason, `no credentials could be obtained (${words})`, credentialsHint(cause), { cause });
+}
+
+function credentialsHint(error: Failure): string {
+  const { name, message, code = "" } = error;
+  if (error instanceof ProxyFailure) return checkProxy;
+  if (certificate.test(code)) return checkCertificate;
+  if (lacksRegion(error)) return setRegion;
+  if (isTransient(error)) return "Check the network to the service that issues them, such as STS, and try again.";
+  if (/\bSSO\b/i.test(message) || /^(?:Unauthorized|Forbidden)Exception\b/.test(message)) {
+    return "Sign in again with `aws sso login`, for the same profile. An agent needs credentials that renew themselves, such as a role.";
+  }
+  if (name === "AccessDenied" || /\bsts:AssumeRole/.test(message)) {
+    return "Check the role in AWS_ROLE_ARN or the profile's role_arn. Its trust policy must admit this identity: in Kubernetes, the pod's service account and namespace.";
+  }
+  return "Check the source of the credentials: AWS_PROFILE, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE, or the container's role.";
+}
+
 /** Says why a request has failed, with a hint. `server` is the endpoint, as it was given. */
 export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
+  if (cause instanceof CredentialsFailure) return credentialsFailure(cause.cause as Failure);
   const endpoint = redactUrl(server);
   const error = cause as Failure;
   const { name, message, code = "", $metadata, $response } = error;
   const status = $metadata?.httpStatusCode;
   const failure = (reason: Reason, text: string, hint?: string): RemoteFailure =>
     new RemoteFailure(isTransient(error) ? "transient" : reason, text, hint, { cause });
-  const checkKeys = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.";
 
   if (name === "NoSuchKey" || name === "NoSuchVersion") {
     const hint = `It was deleted, but the bucket keeps old versions. To read those, add ${Flag.asOf} with a time before that.`;
@@ -146,8 +191,7 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     const hint = "Correct the name, or create the bucket. If it exists elsewhere, correct --s3-endpoint.";
     return failure("no bucket", `${endpoint} has no such bucket`, hint);
   }
-  if (name === "CredentialsProviderError")
-    return failure("no credentials", "no credentials for it were found", checkKeys);
+  if (lacksRegion(error)) return failure("unusable", `no usable region is set (${firstLine(message)})`, setRegion);
   if (expiredCredentials.includes(name)) {
     const hint = "Renew them. Relight reads a credentials file again by itself, but cannot see changed variables.";
     return failure("expired", `the credentials have expired (${name})`, hint);
@@ -163,13 +207,10 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     return failure("unusable", `the bucket is in ${region ? `the region ${region}` : "another region"}`, hint);
   }
   if (cause instanceof ProxyFailure) {
-    const hint = "Check HTTPS_PROXY or HTTP_PROXY, with its user and password. Or list the store's host in NO_PROXY.";
-    return failure("unusable", `${endpoint} cannot be reached: ${message}`, hint);
+    return failure("unusable", `${endpoint} cannot be reached: ${message}`, checkProxy);
   }
   if (certificate.test(code)) {
-    const hint =
-      "Check the server's name and certificate. For an authority of your own, set AWS_CA_BUNDLE to its file.";
-    return failure("unusable", `the certificate of ${endpoint} is not trusted (${message})`, hint);
+    return failure("unusable", `the certificate of ${endpoint} is not trusted (${message})`, checkCertificate);
   }
   if (isOfKms(error) && !isTransient(error)) {
     const key = error.upload?.SSEKMSKeyId ? `the KMS key of ${encryptionSetting}` : "the bucket's KMS key";
