@@ -13,6 +13,10 @@ export interface Server {
 const unreachable = /^(?:ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|EADDRNOTAVAIL)$/;
 const broken = /^(?:ECONNRESET|ECONNABORTED|EPIPE|ERR_STREAM_PREMATURE_CLOSE|REQUEST_SEND_ERROR)$/;
 
+/** Whether the same request may succeed later. Cloudflare answers 520 to 524 for trouble with the server behind it. */
+export const isBusyStatus = (status = 0): boolean =>
+  [408, 429, 500, 502, 503, 504].includes(status) || (status >= 520 && status <= 524);
+
 export const foreignAnswer = ({ origin, product, setting }: Server): RemoteFailure =>
   new RemoteFailure(
     "other",
@@ -42,7 +46,7 @@ export function networkFailure(
     const hint = "If a proxy or a private authority signs it, name the authority's file in NODE_EXTRA_CA_CERTS.";
     return new RemoteFailure("other", `the certificate of ${origin} is not trusted (${code})`, hint);
   }
-  if (![408, 429, 500, 502, 503, 504].includes(status ?? 0)) return undefined;
+  if (!isBusyStatus(status)) return undefined;
   return new RemoteFailure(
     "transient",
     `the store is unavailable or too busy (${words})`,

@@ -53,6 +53,30 @@ describe("an S3 store that cannot be used", () => {
     });
   }
 
+  it("is asked again after a timeout, an error of a proxy, throttling and a cut upload", async () => {
+    await using server = await UnrulyS3.start();
+    const store = s3Store(address, { endpoint: server.endpoint, clock: new SleeplessClock() });
+    const passing = [
+      { status: 408 },
+      { status: 520, body: "<html><p>Web server is returning an unknown error<br></html>" },
+      s3Error(400, "ThrottlingException"),
+      s3Error(400, "IncompleteBody"),
+    ];
+    await store.list("");
+    for (const [at, answer] of passing.entries()) {
+      // A write begins with a HEAD, whose answer has no body and so no code.
+      const left = ["HEAD", "HEAD", "GET", "PUT", "PUT", "DELETE"];
+      server.fault = ({ method }) =>
+        left.includes(method) && left.splice(left.indexOf(method), 1) ? answer : undefined;
+      await store.put(`packs/${at}`, Buffer.from("whole"));
+      assert.equal(Buffer.from(await store.get(`packs/${at}`)).toString(), "whole");
+      await store.delete(`packs/${at}`);
+      assert.equal(server.objects.size, 0);
+    }
+    server.fault = () => passing[1];
+    await assert.rejects(store.list(""), { code: "STORE_FAILED", message: /unavailable or too busy .*520/ });
+  });
+
   it("is retried in the region that the server reports", async () => {
     await using server = await UnrulyS3.start();
     server.fault = ({ headers }) =>

@@ -2,7 +2,7 @@ import type { S3ServiceException } from "@aws-sdk/client-s3";
 import { Flag } from "../../../hints/flag.ts";
 import { ProxyFailure } from "../../../system/proxies.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
-import { firstLine } from "../remote/network-failure.ts";
+import { firstLine, isBusyStatus } from "../remote/network-failure.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
 import { type Encryption, encryptionForms } from "./s3-encryption.ts";
 
@@ -43,20 +43,19 @@ const certificate = /CERT|^UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER)/;
 export const statusOf = (error: unknown): number | undefined => (error as Failure).$metadata?.httpStatusCode;
 
 /** True if a retry may succeed. */
-function isTransient(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   const { name, code = "", $metadata } = error as Failure;
-  const status = $metadata?.httpStatusCode ?? 0;
   if (error instanceof TruncatedBody || name === "TimeoutError" || connection.test(code)) return true;
   if (error instanceof ProxyFailure) return error.status === undefined || error.status >= 500;
-  // The upload was changed on its way.
-  if (name === "BadDigest" || name === "KMS.ThrottlingException") return true;
-  // Wasabi says this with 400.
-  if (name === "RequestRateLimitExceeded") return true;
+  // The upload was changed or cut short on its way.
+  if (name === "BadDigest" || name === "IncompleteBody") return true;
+  // KMS, STS and Wasabi say these with 400.
+  if (/^(?:(?:KMS\.)?Throttling(?:Exception)?|SlowDown|Request(?:Rate)?LimitExceeded)$/.test(name)) return true;
   // Another write of the same object was under way.
   if (name === "ConditionalRequestConflict" || name === "OperationAborted") return true;
   // The client has corrected its clock from the response.
   if ($metadata?.clockSkewCorrected) return true;
-  return [429, 500, 502, 503, 504].includes(status) || name === "RequestTimeout";
+  return isBusyStatus($metadata?.httpStatusCode) || name === "RequestTimeout";
 }
 
 const expiredCredentials = ["ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"];
@@ -248,6 +247,10 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     }
     const hint = "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL.";
     return failure("unusable", `${endpoint} cannot be reached (${code || message})`, hint);
+  }
+  if (isBusyStatus(status) && isForeign(error)) {
+    const hint = "Run the command again later. If this lasts, check --s3-endpoint and any proxy before the store.";
+    return failure("transient", `the store is unavailable or too busy (status ${status})`, hint);
   }
   if (cause instanceof NotS3 || $response !== undefined ? isForeign(error) : /^(?:HPE_|EPROTO|ERR_SSL)/.test(code)) {
     const hint =

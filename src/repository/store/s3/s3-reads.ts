@@ -3,7 +3,7 @@ import type { HeadObjectCommandOutput } from "@aws-sdk/client-s3";
 import type { Download, ObjectKey } from "../remote/remote-service.ts";
 import type { ByteRange } from "../store.ts";
 import type { S3Call } from "./s3-client.ts";
-import { areCredentialsRefused, NotS3, statusOf, TruncatedBody } from "./s3-errors.ts";
+import { areCredentialsRefused, isTransient, NotS3, statusOf, TruncatedBody } from "./s3-errors.ts";
 import { isVersionId } from "./s3-listings.ts";
 
 export async function getObject(
@@ -30,18 +30,22 @@ export async function headObject(
   { key, version }: ObjectKey,
 ): Promise<HeadObjectCommandOutput | undefined> {
   const input = { Bucket, Key: key, VersionId: version };
+  const head = (): Promise<HeadObjectCommandOutput | undefined> =>
+    send(new sdk.HeadObjectCommand(input)).catch((error: unknown): undefined => {
+      if (statusOf(error) !== 404) throw error;
+    });
   try {
-    return await send(new sdk.HeadObjectCommand(input));
+    return await head();
   } catch (error) {
-    if (statusOf(error) === 404) return undefined;
     if (statusOf(error) !== 400 && statusOf(error) !== 403) throw error;
-    // The answer to a HEAD has no body, so only a GET tells an expired token from a missing permission.
+    // The answer to a HEAD has no body, so only a GET tells throttling, an expired token and a missing permission apart.
     await send(new sdk.GetObjectCommand({ ...input, Range: "bytes=0-0" }))
       .then(({ Body }) => Body?.transformToByteArray())
       .catch((reason: unknown) => {
-        if (areCredentialsRefused(reason) || (reason as Error).name === "AccessDenied") throw reason;
+        if (isTransient(reason) || areCredentialsRefused(reason) || (reason as Error).name === "AccessDenied")
+          throw reason;
       });
-    return await send(new sdk.HeadObjectCommand(input));
+    return await head();
   }
 }
 
