@@ -230,15 +230,11 @@ export class Backups {
     for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);
     const more = failures.length - failuresSaid;
     if (more > 0) report("backup-failed", `and ${more} more were not backed up`);
-    if (failures.length > 0 || !isWhole) return failures.length === 0;
+    // The scheduler reads the repository after each job. Only the heartbeat cannot wait for that.
+    if (failures.length > 0 || !isWhole || settings.heartbeat === undefined) return failures.length === 0;
     await view.refresh({ atOnce: true });
     const hasStreams = settings.shard ? view.overview.total !== null : results.length > 0;
-    if (
-      settings.heartbeat !== undefined &&
-      hasStreams &&
-      snapshot.unexpected.every(({ code }) => code === "restarted") &&
-      this.#isAllWell()
-    ) {
+    if (hasStreams && snapshot.unexpected.every(({ code }) => code === "restarted") && this.#isAllWell()) {
       await request(settings.heartbeat, { method: "GET", clock: this.#context.clock }).catch(
         ({ message, hint }: RelightError) => {
           report("trouble", `the heartbeat did not arrive: ${message}`, hint);

@@ -21,6 +21,8 @@ const oldMs = 60_000;
 /** An alarm about a loss should end soon after somebody has undone that. */
 const oldWithLossMs = 5_000;
 const promptMs = 2_000;
+/** Reading the store's clock takes a write, so a routine read does it only this often. */
+const oldClockMs = 600_000;
 
 /** What the repository says, as this process read it last, with the time by the store's clock. */
 export class RepositoryView {
@@ -29,6 +31,8 @@ export class RepositoryView {
   readonly #tails: TailShares;
   readonly #fileTargets: RepositoryFacts["fileTargets"];
   #aheadMs = 0;
+  /** This host's two clocks when `#aheadMs` was measured. */
+  #measured: { readonly now: number; readonly monotonic: number } | undefined;
   #readAt = Number.NEGATIVE_INFINITY;
   #changedAt = Number.NEGATIVE_INFINITY;
   #confirmed: ReadonlyMap<string, string> = new Map();
@@ -118,11 +122,8 @@ export class RepositoryView {
     if (!atOnce && isFresh && !this.#trouble) return;
     try {
       await this.#repository.checkPlace();
-      // This errs towards a later time, so that the loss is never understated.
-      const asked = this.clock.now();
-      const storeTime = (await this.#repository.store.now()).getTime();
-      // A slow answer would move the clock far ahead, and raise false alarms.
-      if (!this.isRead || this.clock.now() - asked < promptMs) this.#aheadMs = storeTime - asked;
+      const isRoutine = !atOnce && !this.#trouble && this.#readAt > this.#changedAt;
+      if (!isRoutine || !this.#knowsClock) await this.#readClock();
       const facts = { ...(await this.#reader.read(this.now)), fileTargets: this.#fileTargets };
       const tailShares = await this.#tails.read(facts, this.now);
       // A read that began later may have finished first.
@@ -134,6 +135,23 @@ export class RepositoryView {
       if (began > this.#readAt) this.#trouble = asRelightError(error);
       throw error;
     }
+  }
+
+  /** False also if this host's clock was set, or the host has slept. */
+  get #knowsClock(): boolean {
+    if (this.#measured === undefined) return false;
+    const ageMs = this.clock.monotonic() - this.#measured.monotonic;
+    return ageMs < oldClockMs && Math.abs(this.clock.now() - this.#measured.now - ageMs) < promptMs;
+  }
+
+  async #readClock(): Promise<void> {
+    // This errs towards a later time, so that the loss is never understated.
+    const asked = { now: this.clock.now(), monotonic: this.clock.monotonic() };
+    const storeTime = (await this.#repository.store.now()).getTime();
+    const isPrompt = this.clock.now() - asked.now < promptMs;
+    // A slow answer would move the clock far ahead, and raise false alarms.
+    if (isPrompt || !this.isRead) this.#aheadMs = storeTime - asked.now;
+    this.#measured = isPrompt ? asked : undefined;
   }
 
   /** Reads the repository, but gives up waiting if the store hangs. It sets `trouble` and never throws. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { AgentWorld } from "../../../test/support/model-agents.ts";
 import { deletionRefused } from "../store/store.ts";
-import { Lease } from "./lease.ts";
+import { Lease, renewEveryMs } from "./lease.ts";
 import { deleteLeftLeases, leaseName } from "./lease-objects.ts";
 
 /** An agent on a store that overwrites. Its writes can be held up on the way. */
@@ -50,6 +50,20 @@ describe("the lease on a store that overwrites", () => {
     letThrough();
     assert.equal(await renewed, false);
     await assert.rejects(first.lease.confirm(), { code: "LEASE_LOST" });
+  });
+
+  it("has one holder again within two renewals after somebody has emptied its folder", async () => {
+    for (let renewals = 5; renewals < 9; renewals++) {
+      const world = new AgentWorld({ overwrites: true });
+      const [first, second] = [agentIn(world, "first").lease, agentIn(world, "second").lease];
+      for (let done = 0; done < renewals; done++, await world.time.advance(renewEveryMs)) assert.ok(await first.ask());
+      world.objects.clear();
+      assert.ok(await second.ask());
+      let holders = 2;
+      for (let round = 0; round < 2; round++, await world.time.advance(renewEveryMs))
+        holders = Number(await first.ask()) + Number(await second.ask());
+      assert.equal(holders, 1, `after ${renewals} renewals`);
+    }
   });
 
   it("RP-74: is not freed by a release that arrives after another agent has taken over", async () => {

@@ -12,6 +12,8 @@ const askEveryMs = 5_000;
 const soonMs = 500;
 /** So many claims in a row may fail before the agent slows down: the store may refuse every write. */
 const quickClaims = 3;
+/** Nobody takes over a lease that its holder trusts, so this many renewals in a row do without a listing. */
+const unlistedRenewals = 3;
 
 type LeaseStore = Pick<Store, "list" | "get" | "put" | "putBrief" | "delete" | "now">;
 
@@ -43,6 +45,8 @@ export class Lease {
   #failedClaims = 0;
   /** The last listing: when it began, the highest number, and a moment before that number was written, if known. */
   #seen: { readonly at: Moment; readonly number: number; readonly before: Moment | undefined } | undefined;
+  /** How many more renewals need no listing. */
+  #unlisted = 0;
   #asking: Promise<boolean> | undefined;
   #waitMs = askEveryMs;
 
@@ -95,6 +99,7 @@ export class Lease {
 
   async #ask(): Promise<boolean> {
     this.#waitMs = askEveryMs;
+    if (await this.#renewUnlisted()) return true;
     for (let attempt = 0; attempt < 3; attempt++) {
       const began = this.#clocks();
       const listing = await this.#objects.list();
@@ -109,12 +114,25 @@ export class Lease {
         this.#since = undefined;
         return false;
       }
+      // The first renewal always lists: the folder may have been emptied under a holder that still works.
+      this.#unlisted = since ? unlistedRenewals : 0;
       await this.#objects.deleteOld(listing);
       return true;
     }
     throw new RelightError("STORE_FAILED", "the store answers too slowly for the agent to hold its lease", {
       hint: "Check the network, and the load of the store and of this host.",
     });
+  }
+
+  /** After anything but a plain success, the listing has to decide. */
+  async #renewUnlisted(): Promise<boolean> {
+    const [left, since] = [this.#unlisted, this.#since];
+    this.#unlisted = 0;
+    if (left === 0 || since === undefined || !this.#isReliable(since)) return false;
+    const outcome = await this.#renew(this.#number, since, this.#clocks());
+    if (outcome === "taken") this.#since = undefined;
+    if (outcome === "held") this.#unlisted = left - 1;
+    return outcome === "held";
   }
 
   /** Nobody claims a lease before it is over, so a write that ends in time needs no claim. */

@@ -66,7 +66,7 @@ describe("writing to S3", () => {
     },
   ];
   for (const { kind, lockedDays, denied, leavesMarkers } of buckets) {
-    it(`RP-75: keeps a lease with three requests, and lists no old delete markers, in a bucket ${kind}`, async () => {
+    it(`RP-75: renews a lease four times with nine requests, and lists no old delete markers, in a bucket ${kind}`, async () => {
       await using server = await UnrulyS3.start();
       const clock = new TestClock();
       clock.time = Date.now();
@@ -80,9 +80,9 @@ describe("writing to S3", () => {
       };
       const before = await renew(22);
       server.requests.length = 0;
-      assert.equal((await renew(3)) - before, leavesMarkers ? 6 : 0);
+      assert.equal((await renew(4)) - before, leavesMarkers ? 8 : 0);
       assert.equal(server.requests.length, 9);
-      assert.equal(server.requests[0]?.query.get("start-after"), "leases/000000000012");
+      assert.equal(server.requests.find(({ key }) => key === "")?.query.get("start-after"), "leases/000000000012");
     });
   }
 });
