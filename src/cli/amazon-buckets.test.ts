@@ -198,6 +198,33 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.doesNotMatch(stderr, /tangerine/);
   });
 
+  it(
+    "takes the addressing and the encryption from flags, variables and the file of setup, also for a copy",
+    widens,
+    async () => {
+      await using s3 = await UnrulyS3.start();
+      s3.isVirtualHosted = true;
+      s3.amazon.demandsEncryption = ["AES256"];
+      const { port } = new URL(s3.endpoint);
+      // The proxy leads every host name to the server, so none has to be resolved.
+      await using proxy = await startHttpProxy(Number(port));
+      const endpoint = `http://localhost:${port}`;
+      await using story = await BucketStory.start(s3.bucket, endpoint);
+      Object.assign(story.variables, { no_proxy: "", NO_PROXY: "", http_proxy: proxy.url, RELIGHT_PASSWORD: "secret" });
+      assert.match((await story.run(14, "init")).stderr, /--s3-addressing .* to virtual/);
+      assert.match((await story.run(14, "init --s3-addressing virtual")).stderr, /--s3-encryption/);
+      const [copy, flags] = [`s3://${s3.bucket}/copy`, "--s3-addressing virtual --s3-encryption AES256"];
+      await story.run(0, `setup ${flags} --copy-to ${copy} --agent-config ./own/relight.yaml`);
+      const file = readFileSync(story.server.path("own/relight.yaml"), "utf8");
+      for (const key of [/s3 addressing: virtual/g, /s3 encryption: AES256/g]) assert.equal(file.match(key)?.length, 2);
+      await story.run(0, `backup -r s3://${s3.bucket}/nats --agent-config ./own/relight.yaml`);
+      const target = `--to ${copy} --to-s3-endpoint ${endpoint} ${flags.replaceAll("--", "--to-")}`;
+      await story.run(0, `copy ${flags} ${target}`, { RELIGHT_TO_PASSWORD: "secret" });
+      Object.assign(story.variables, { RELIGHT_S3_ADDRESSING: "virtual", RELIGHT_S3_ENCRYPTION: "AES256" });
+      await story.restores();
+    },
+  );
+
   it("is reached through HTTP_PROXY if it has no TLS", widens, async () => {
     await using s3 = await UnrulyS3.start();
     await using proxy = await startHttpProxy(Number(new URL(s3.endpoint).port));
