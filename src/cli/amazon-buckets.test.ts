@@ -7,7 +7,7 @@ import { lifecycleRule, type Stored } from "../../test/support/amazon-bucket.ts"
 import { BucketStory } from "../../test/support/bucket-story.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { startHttpProxy } from "../../test/support/http-proxy.ts";
-import { summaryOf } from "../../test/support/relight-process.ts";
+import { runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { widens } from "../../test/support/tested-versions.ts";
 import { s3Error, UnrulyS3 } from "../../test/support/unruly-s3.ts";
 
@@ -49,6 +49,15 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     for (const place of ["the repository", "the copy far"]) {
       assert.match((await agent.says("alarm", new RegExp(`bucket of ${place} will delete`))).text, rule);
     }
+
+    const checked = await runRelight(story.server.directory, [
+      "agent",
+      "--config",
+      story.server.path("relight.yaml"),
+      "--check",
+    ]);
+    assert.equal(checked.code, 0, checked.stdout + checked.stderr);
+    assert.equal(checked.stdout.match(/Limit the rule/g)?.length, 2, checked.stdout);
 
     s3.amazon.lifecycle = lifecycleRule("other/");
     await agent.says("alarm-ended", /bucket of the repository/);
@@ -214,7 +223,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       assert.match((await story.run(14, "init")).stderr, /--s3-addressing .* to virtual/);
       assert.match((await story.run(14, "init --s3-addressing virtual")).stderr, /--s3-encryption/);
       const [copy, flags] = [`s3://${s3.bucket}/copy`, "--s3-addressing virtual --s3-encryption AES256"];
-      await story.run(0, `setup ${flags} --copy-to ${copy} --agent-config ./own/relight.yaml`);
+      await story.run(0, `setup --yes ${flags} --copy-to ${copy} --agent-config ./own/relight.yaml`);
       const file = readFileSync(story.server.path("own/relight.yaml"), "utf8");
       for (const key of [/s3 addressing: virtual/g, /s3 encryption: AES256/g]) assert.equal(file.match(key)?.length, 2);
       await story.run(0, `backup -r s3://${s3.bucket}/nats --agent-config ./own/relight.yaml`);
