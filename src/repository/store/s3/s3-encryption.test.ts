@@ -42,6 +42,7 @@ describe("server-side encryption", () => {
     for (const answer of [
       s3Error(501, "NotImplemented", "", "Server side encryption specified but KMS is not configured"),
       s3Error(400, "KMS.NotFoundException", "", "Invalid keyId"),
+      s3Error(400, "kms:KeyNotFound", "", "key with given key ID does not exist"),
     ]) {
       server.fault = ({ method }) => (method === "PUT" ? answer : undefined);
       await assert.rejects(upload("alias/none"), { hint: /--s3-encryption/ });

@@ -105,7 +105,7 @@ const wantsHostName = ({ name, message = "" }: Failure): boolean =>
   /\bvirtual[ -]host/i.test(message);
 
 /** A key that is disabled or deleted gives 400, and a missing permission 403. */
-const isOfKms = ({ name, message = "" }: Failure): boolean => name.startsWith("KMS.") || /\bkms:[A-Z]/.test(message);
+const isOfKms = ({ name, message = "" }: Failure): boolean => /^kms[.:]/i.test(name) || /\bkms:[A-Z]/.test(message);
 
 const headerOf = ({ $response }: Failure, name: string): string | undefined =>
   ($response?.headers as Record<string, string> | undefined)?.[name];
