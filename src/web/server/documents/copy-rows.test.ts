@@ -18,7 +18,11 @@ it("gives the age of the newest backup in a copy, and not that of the last run",
 
 it("has the state of the copy's alarm, and not that of another copy's", () => {
   const stateWith = (id: string) => copyRows(factsWith("/offsite"), [{ id, state: "wrong" }], now)[0]?.state;
-  assert.deepEqual(["damaged copy offsite", "damaged copy other"].map(stateWith), ["wrong", "safe"]);
+  assert.deepEqual(["damaged copy offsite", "expiring the copy offsite", "damaged copy other"].map(stateWith), [
+    "wrong",
+    "wrong",
+    "safe",
+  ]);
 });
 
 it("does not call a copy safe that has got a new address, and no backup there", () => {

@@ -10,7 +10,7 @@ export function copyRows(
 ): readonly CopyRow[] {
   return (newest.targets?.content.copies ?? []).map(({ name, place }) => {
     const { newestAt } = copyReport(newest, { name, place });
-    const ids = [`no-copy ${name}`, `damaged copy ${name}`, `no-locks the copy ${name}`];
+    const ids = [`no-copy ${name}`, `damaged copy ${name}`, `no-locks the copy ${name}`, `expiring the copy ${name}`];
     const state = alarms.find(({ id }) => ids.includes(id))?.state ?? (newestAt === null ? "late" : "safe");
     // The age of its newest backup is what a disaster would cost, however recently a run has ended.
     const age = newestAt && spanText(Math.max(0, now.getTime() - Date.parse(newestAt)), { inWords: true });

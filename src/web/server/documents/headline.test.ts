@@ -29,6 +29,11 @@ describe("the headline", () => {
     );
   });
 
+  it("calls no stream safe while a bucket will delete its backups", () => {
+    const expiring = { id: "expiring the repository", kind: "expiring", account: null, stream: null } as const;
+    assert.match(text({ now, alarms: [expiring], total, safe: 38 }), /38 streams are backed up in time/);
+  });
+
   it("calls no time proven that is estimated from a part", () => {
     assert.equal(
       text({ now, alarms: [], total: { ...total, partlyDrilled: 2 }, safe: 38 }),

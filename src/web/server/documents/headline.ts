@@ -61,8 +61,8 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     .map(({ name }) => name)
     .sort();
   const untold = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
-  // "Safe" would be read as a word about the whole site.
-  const good = isWhole ? "safe" : "backed up in time";
+  // "Safe" would be read as a word about the whole site, and about backups that their bucket will delete.
+  const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "safe" : "backed up in time";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
     ...(untold.length > 0
