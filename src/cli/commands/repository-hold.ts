@@ -66,8 +66,8 @@ export function registerRelease(parent: Command): void {
       .summary("give up a hold, or the last backup before a loss")
       .description(
         "For a snapshot, ends `relight hold`. For a stream (ORDERS or APP/ORDERS), gives up the backups that are kept because it was\n" +
-          "deleted, was created anew, went back or lost messages. No other command gives those up. It also ends the listing of\n" +
-          "its consumers that were deleted or created again.",
+          "deleted, was created anew, went back or lost messages, and the last backup of a stream that the agent excludes.\n" +
+          "No other command gives those up. It also ends the listing of its consumers that were deleted or created again.",
       ),
   )
     .addOption(flagOption("lostIn"))

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { targets } from "../../../test/support/sketch-overview.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
+import { writeReport } from "../../repository/reports/reports.ts";
 import { holdSnapshot, releaseSnapshot } from "../../repository/retention/holds.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { selectStreams } from "../../source/select-streams.ts";
@@ -62,6 +65,32 @@ describe("the last backup of a stream that is no longer there", () => {
       assert.equal((await story.restored({ streams: ["OTHER"] })).messages.length, 3);
     });
   }
+
+  it("RP-54: of a stream that the agent excludes is released, unless somebody has backed the stream up since", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    for (const name of ["S", "OTHER"]) {
+      await createStream(story.server.nc, { name, subjects: [`${name}.>`] });
+      await story.publish(name, 20);
+    }
+    const reasons = async (name: string) => (await planRelease(story.repository, name)).kept.map((one) => one.reason);
+    const exclude = async (): Promise<void> => {
+      // Times have a resolution of a millisecond, and a file's time can lag by some.
+      await sleep(50);
+      await writeReport(story.repository, "targets", { ...targets, exclude: ["S"] });
+      await sleep(50);
+    };
+    await exclude();
+    await story.backUp();
+    assert.deepEqual(await reasons("S"), []);
+    await exclude();
+    await story.backUp(story.repository, { exclude: ["S"] });
+    assert.deepEqual([await reasons("S"), await reasons("OTHER")], [["the agent excludes it"], []]);
+    await releaseStream(story.repository, "S", { tool });
+    await story.backUp(story.repository, { exclude: ["S"] });
+    await story.forgetAll();
+    await assert.rejects(planRelease(story.repository, "S"), /keeps no stream S/);
+    assert.equal((await story.restored({ streams: ["OTHER"] })).messages.length, 20);
+  });
 
   it("RP-55: a held snapshot is not forgotten before it is released", async () => {
     await using story = await RepositoryStory.start("2.15");

@@ -2,6 +2,7 @@ import { isAhead } from "../../backup/loss/former-consumers.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { readExcluded } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
@@ -27,7 +28,7 @@ export interface KeptStream {
 
 export interface ReleasePlan {
   readonly entry: StreamEntry;
-  /** Whether the account has no stream of this name. */
+  /** Whether the account has no stream of this name, or the agent excludes it. Its last backup is then given up too. */
   readonly isGone: boolean;
   /** The backups that are kept until they are released, newest first. */
   readonly kept: readonly KeptStream[];
@@ -43,9 +44,10 @@ export const planRelease = async (repository: Repository, wanted: string): Promi
 export async function planReleases(repository: Repository, wanted: readonly string[]): Promise<readonly ReleasePlan[]> {
   const last = [...(await lastBackups(repository, await repository.snapshots())).values()];
   const latest = await latestEntries(repository);
+  const isExcluded = await readExcluded(repository);
   return await Array.fromAsync(wanted, async (name) => {
     const entry = last.find((one) => keyOf(one.entry) === name)?.entry ?? (await findEntry(repository, last, name));
-    return await planOf(repository, entry, latest.has(keyOf(entry)));
+    return await planOf(repository, entry, { isNamed: latest.has(keyOf(entry)), isExcluded: isExcluded(entry) });
   });
 }
 
@@ -81,11 +83,15 @@ async function findEntry(
 }
 
 /** `isNamed`: the last snapshot lists the stream. */
-async function planOf(repository: Repository, entry: StreamEntry, isNamed: boolean): Promise<ReleasePlan> {
-  const isGone = entry.vanishedAt !== null || !isNamed;
+async function planOf(
+  repository: Repository,
+  entry: StreamEntry,
+  { isNamed, isExcluded }: Readonly<Record<"isNamed" | "isExcluded", boolean>>,
+): Promise<ReleasePlan> {
+  const isGone = entry.vanishedAt !== null || !isNamed || isExcluded;
   if (!isNamed && isReleased(await readReleases(repository), entry)) return { entry, isGone, kept: [] };
   const kept: KeptStream[] = [];
-  const reason = "the account no longer has it";
+  const reason = isExcluded ? "the agent excludes it" : "the account no longer has it";
   if (isGone) kept.push({ takenAt: entry.takenAt, messages: entry.messages, reason });
   else if (await isPartlyRestored(repository, entry))
     kept.push({

@@ -1,7 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Repository } from "../repository.ts";
-import { listReports, readReport } from "./reports.ts";
+import { listReports, readIntactReport, readReport } from "./reports.ts";
 /**
  * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
  * does.
@@ -132,6 +132,20 @@ export async function readTargets(repository: Repository): Promise<Targets | und
     if (isRelightError(error)) return undefined;
     throw error;
   }
+}
+
+/**
+ * Whether the agent excludes a stream, and nobody else has backed it up since the agent said so. False if that is
+ * unknown. Throws the store's errors.
+ */
+export async function readExcluded(
+  repository: Repository,
+): Promise<(backup: Named & { readonly takenAt: string }) => boolean> {
+  const newest = (await listReports(repository, "targets")).at(-1);
+  const targets = newest && (await readIntactReport<Targets>(repository, newest));
+  if (!newest || !targets) return () => false;
+  const isExcluded = streamMatcher(targets.exclude);
+  return (backup) => isExcluded(backup) && new Date(backup.takenAt) < newest.time;
 }
 
 /** The priority of each stream. All are 0 without targets: it only decides the order. */
