@@ -6,6 +6,22 @@ import { noFacts } from "../../../maintenance/overview/facts.ts";
 import type { Targets } from "../../../repository/reports/targets.ts";
 import { overviewDocument } from "./overview-document.ts";
 
+const entry = {
+  account: "APP",
+  stream: "ORDERS",
+  record: { pack: "", offset: 0, length: 0 },
+  packs: [],
+  messages: 1,
+  lastSequence: 1,
+  takenAt: new Date().toISOString(),
+  vanishedAt: null,
+};
+const source = {
+  address: "/backups/nats",
+  trouble: undefined,
+  histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+};
+
 it("shows each alarm once, also one about the cluster", () => {
   const at = "2026-12-18T09:00:00.000Z";
   const alarm: RaisedAlarm = {
@@ -32,9 +48,7 @@ it("shows each alarm once, also one about the cluster", () => {
   const { alarms, state } = overviewDocument({
     facts: { ...noFacts, newest },
     now: new Date(at),
-    address: "/backups/nats",
-    trouble: undefined,
-    histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+    ...source,
   });
   const { hint: cure, ...rest } = alarm;
   assert.deepEqual(alarms, [{ ...rest, cure, state: "wrong" }]);
@@ -43,23 +57,25 @@ it("shows each alarm once, also one about the cluster", () => {
 
 it("calls no stream safe while the repository cannot be read", () => {
   const now = new Date();
-  const entry = {
-    account: "APP",
-    stream: "ORDERS",
-    record: { pack: "", offset: 0, length: 0 },
-    packs: [],
-    messages: 1,
-    lastSequence: 1,
-    takenAt: now.toISOString(),
-    vanishedAt: null,
-  };
   const { headline, streams } = overviewDocument({
     facts: { ...noFacts, streams: [entry] },
     now,
-    address: "/backups/nats",
+    ...source,
     trouble: new RelightError("REPOSITORY_NOT_FOUND", "it is gone"),
-    histories: { since: "", pointsOf: () => [], bytesOf: () => null },
   });
   assert.doesNotMatch(headline.join(" "), /safe|would be gone/);
   assert.equal(streams[0]?.state, "wrong");
+});
+
+it("calls no stream safe whose account the last backup could not read, also within its RPO", () => {
+  const stateAfter = (account: string) => {
+    const streams = [{ ...entry, takenAt: "2026-12-18T09:00:00.000Z" }];
+    const failure = { account, stream: "*", code: "failed" as const, text: "refused", at: "2026-12-18T09:05:00.000Z" };
+    const facts = { ...noFacts, streams, unexpected: [failure] };
+    return overviewDocument({ ...source, facts, now: new Date("2026-12-18T09:06:00Z") });
+  };
+  const { state, headline } = stateAfter("APP");
+  assert.equal(state, "late");
+  assert.match(headline.join(" "), /The last backup was incomplete. It could not reach APP\/ORDERS/);
+  assert.equal(stateAfter("OTHER").streams[0]?.state, "safe");
 });

@@ -96,7 +96,10 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     const fault = faults.get(key);
     // A backup that cannot be read is not safe, however new it is.
     const well = { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
-    const usual = trouble ? unreadable : (failedAt.get(key) ?? "") > stream.safeUntil ? unanswered : well;
+    const hasFailed = [key, keyOf({ ...stream, stream: "*" })].some(
+      (one) => (failedAt.get(one) ?? "") > stream.safeUntil,
+    );
+    const usual = trouble ? unreadable : hasFailed ? unanswered : well;
     const cut = onlyTails.has(key) && "history not restored";
     const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null ? "deleted" : cut;
     const { state, note } = fault ? { ...kinds[fault], ...(fault === "history" && closer && { note: closer }) } : usual;
