@@ -52,7 +52,9 @@ function survives(archive: Uint8Array, piece: number): void {
     assert.ok(records.total >= live.messages);
     assert.ok(consumers.every(({ name }) => name !== ""));
   } catch (error) {
-    if (!isRelightError(error, "ARCHIVE_DAMAGED") && !isRelightError(error, "SNAPSHOT_INCOMPLETE")) throw error;
+    // Under valid checksums, a changed magic or name of an entry looks like a newer format.
+    const refusals = ["ARCHIVE_DAMAGED", "ARCHIVE_UNSUPPORTED", "SNAPSHOT_INCOMPLETE"] as const;
+    if (!refusals.some((code) => isRelightError(error, code))) throw error;
   }
 }
 

@@ -64,7 +64,7 @@ const samples = [
 ].map(({ archive }) => ({ archive, decoded: unpackS2(archive) }));
 
 /** The allowed errors for invalid input. USAGE: a message that is too large for a v1 archive. */
-const codes = ["ARCHIVE_DAMAGED", "SNAPSHOT_INCOMPLETE", "BACKUP_INVALID", "USAGE"] as const;
+const codes = ["ARCHIVE_DAMAGED", "ARCHIVE_UNSUPPORTED", "SNAPSHOT_INCOMPLETE", "BACKUP_INVALID", "USAGE"] as const;
 /** Limit for the shared memory: a window and the writers' buffers, whatever lengths the archive states. */
 const maxMemory = 32 * 1024 * 1024;
 const kernels = Kernels.create();

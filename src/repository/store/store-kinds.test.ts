@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
+import { clientFile, cloudClients } from "../../../scripts/package/client-files.ts";
 import { connectionString } from "../../../test/support/clouds/azure-credentials.ts";
 import { azureError, MeddlingProxy } from "../../../test/support/clouds/meddling-proxy.ts";
 import { useNoRealCloud } from "../../../test/support/clouds/no-real-cloud.ts";
@@ -49,14 +50,12 @@ describe("the kinds of store", () => {
         const run = await startRelight(home, ["init", "--no-encryption", "-r", address]).ended;
         assert.equal(run.code, code, run.stderr);
         const imports = readFileSync(join(home, "imports.txt"), "utf8");
-        return ["@aws-sdk", "@azure/storage", "@azure/identity", "@google-cloud"].filter((one) =>
-          imports.includes(one),
-        );
+        return cloudClients.filter((one) => imports.includes(one) || imports.includes(clientFile(one)));
       };
       assert.deepEqual(await clientsOf(join(home, "backups"), 0), []);
-      assert.deepEqual(await clientsOf("s3://backups", 14), ["@aws-sdk"]);
-      assert.deepEqual(await clientsOf("azure://backups", 14), ["@azure/storage"]);
-      assert.deepEqual(await clientsOf("gs://backups", 14), ["@google-cloud"]);
+      assert.deepEqual(await clientsOf("s3://backups", 14), ["@aws-sdk/client-s3"]);
+      assert.deepEqual(await clientsOf("azure://backups", 14), ["@azure/storage-blob"]);
+      assert.deepEqual(await clientsOf("gs://backups", 14), ["@google-cloud/storage"]);
     });
   });
 });

@@ -284,6 +284,6 @@ export async function verifySites(sites: readonly Repository[], options: ReportO
     damages: [...new Map(results.flatMap(({ damages }) => damages.map((one) => [one.object, one]))).values()],
     accepted: [...new Map(results.flatMap(({ accepted }) => accepted.map((one) => [one.object, one]))).values()],
     unavailable: results.flatMap(({ unavailable }) => unavailable),
-    lifecycle: results.find(({ lifecycle }) => lifecycle?.expiry)?.lifecycle,
+    ...results.flatMap(({ lifecycle }) => (lifecycle?.expiry ? { lifecycle } : []))[0],
   };
 }
