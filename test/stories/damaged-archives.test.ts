@@ -78,9 +78,7 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14
       } catch (thrown) {
         error = thrown;
       }
-      // Without a manifest, a changed name under valid checksums cannot be told from a newer format.
-      const isUnknown = directory.endsWith("inside-cli") && isRelightError(error, "ARCHIVE_UNSUPPORTED");
-      const expected = isUnknown || isRelightError(error, "ARCHIVE_DAMAGED", "BACKUP_INVALID");
+      const expected = isRelightError(error, "ARCHIVE_DAMAGED") || isRelightError(error, "BACKUP_INVALID");
       assert.ok(expected, `refused as damaged, and by no accident: ${error}`);
       return true;
     }

@@ -113,7 +113,10 @@ function* nextHead(context: WalkContext): Parsing<EntryHead> {
 /** The name of an entry that is no message. A file that no known server writes is from a newer one. */
 function* nextName(context: WalkContext, head: EntryHead): Parsing<string> {
   const name = yield* context.description(head.nameBytes, (bytes) => new TextDecoder().decode(bytes));
-  const isKnown = name === "state.json" || name.startsWith("consumers/");
+  // One wrong character is more likely damage than a new name.
+  const isKnown = ["state.json", "consumers/"].some(
+    (known) => [...known].filter((character, at) => name[at] !== character).length <= 1,
+  );
   if (!isKnown && fileName.test(name)) throw newerFormat(`it has the entry "${name}"`);
   return name;
 }
