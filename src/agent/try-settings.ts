@@ -92,7 +92,8 @@ export async function trySettings(
     attempts.push(["exclude", async () => [`leaves out ${excluded}`, ...nearMisses(exclude, named)].join("; ")]);
   }
   const system = site?.systemCreds ? "system creds" : "system context";
-  const leftOut = leftOutText(seen, targets, found);
+  // An account whose user is refused has not been left out.
+  const leftOut = ofAccounts.some(({ error }) => error) ? "" : leftOutText(seen, targets, found);
   if (site && !site.allAccounts) attempts.push([system, async () => (await trySystem(context, site)) + leftOut]);
   const warning = "Back up all accounts, or exclude the others on purpose, each as in 'SHOP/*'.";
   const preparing = host.preparePage(settings);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { AgentProcess } from "../../test/support/agent-process.ts";
 import { checkedJson } from "../../test/support/checked-json.ts";
 import { startHooks } from "../../test/support/hook-server.ts";
 import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
@@ -13,6 +14,28 @@ import { widens } from "../../test/support/tested-versions.ts";
 import { isPassword, readUsers } from "../web/server/access/passwords.ts";
 
 describe("relight setup", () => {
+  it("warns on a new host that the settings of the earlier agent are not in the new file", async () => {
+    await using story = await StoryServer.start("2.15");
+    await story.fill("ORDERS", 1);
+    const [repository, passwordFile] = [story.path("backups"), story.path("password")];
+    writeFileSync(passwordFile, "secret");
+    const place = ["-r", repository, "--password-file", passwordFile];
+    assert.equal((await runRelight(story.directory, ["init", ...place])).code, 0);
+    const setUp = async (host: string): Promise<string> => {
+      const file = ["--agent-config", story.path(`${host}/relight.yaml`)];
+      const run = await runRelight(story.directory, ["setup", "--yes", "-s", story.server.url, ...place, ...file]);
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+      return run.stdout;
+    };
+    assert.doesNotMatch(await setUp("old"), /retention/);
+    const settings = [`server: ${story.server.url}`, `repository: ${repository}`, `password file: ${passwordFile}`];
+    const more = ["listen: 127.0.0.1:0", "drill: false"];
+    await using agent = new AgentProcess(story.directory, story.path("agent.yaml"), [...settings, ...more]);
+    await agent.says("verification");
+    await agent.stop();
+    assert.match(await setUp("new"), /NOTE +retention: an agent has worked on this repository before/);
+  });
+
   it("leads to a proven backup and a test alarm, and then commands need no flags", async () => {
     await using story = await StoryServer.start("2.15");
     await using hooks = await startHooks();

@@ -10,8 +10,9 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { readTargets } from "../../repository/reports/targets.ts";
 import { Repository } from "../../repository/repository.ts";
-import { hasBackups } from "../../repository/sites/site-list.ts";
+import { hasBackups, readSites } from "../../repository/sites/site-list.ts";
 import { doubtAbout } from "../../repository/sites/site-questions.ts";
 import { storeWords } from "../../repository/store/store-kinds.ts";
 import type { EventContext } from "../../system/context.ts";
@@ -97,7 +98,22 @@ export async function makeConfiguration(
   if (!(await writePrivate(file, fileText({ ...answers, place: { ...answers.place, site } }))))
     throw new RelightError("LOCKED", `another run has just written ${file}`, { hint: "Run this again to check it." });
   context.onEvent?.({ what: "file", text: file, error: undefined });
+  if (!isEmpty && (await hasHadAgent(settingsOf(answers, file)))) {
+    context.onEvent?.({
+      what: "retention",
+      text: "an agent has worked on this repository before, and the new file has the default settings",
+      warning:
+        "The agent deletes old backups at its start. First copy keys such as `retention`, `exclude` and `targets` from the earlier file.",
+      error: undefined,
+    });
+  }
   return await loadSettings(file);
+}
+
+async function hasHadAgent(settings: AgentSettings): Promise<boolean> {
+  const whole = await agentHost.openRepository(settings.repository);
+  for (const site of await readSites(whole)) if (await readTargets(whole.ofSite(site))) return true;
+  return false;
 }
 
 /**
