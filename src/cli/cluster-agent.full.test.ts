@@ -37,9 +37,9 @@ describe("an agent whose cluster is in trouble", () => {
     await agent.says("paused", /backups wait a while for the cluster: .*ONE has no leader/);
     assert.ok(!agent.lines.slice(seen).some(({ type }) => type === "backup-failed"), "it did not wait");
     await agent.says("backup-failed", /\/ONE: /);
-    await agent.says("alarm", /server n3: /);
+    await agent.says("alarm", /n3 does not answer/);
     await on.cluster.node("n3").launch();
     await agent.says("paused", /the cluster is well again/);
-    await agent.says("alarm-ended", /server n3: /);
+    await agent.says("alarm-ended", /n3 does not answer/);
   });
 });
