@@ -21,6 +21,6 @@ export function whyNoSnapshots(
     return "because the server's snapshots have a format that is newer than this Relight";
   // A format can change in ways that look like damage.
   return isNewerThanKnown(version) && isRelightError(error.cause, "ARCHIVE_DAMAGED")
-    ? `because Relight cannot read the snapshot of nats-server ${version.text}, which is newer than it`
+    ? `because Relight cannot read the snapshot of nats-server ${version.text}, which is newer than this Relight`
     : undefined;
 }

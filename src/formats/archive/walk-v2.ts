@@ -110,7 +110,7 @@ function* nextHead(context: WalkContext): Parsing<EntryHead> {
   }
 }
 
-/** The name of an entry that is no message. A file that no known server writes is from a newer one. */
+/** Reads the name of an entry that is not a message. Throws ARCHIVE_UNSUPPORTED for an unknown file name. */
 function* nextName(context: WalkContext, head: EntryHead): Parsing<string> {
   const name = yield* context.description(head.nameBytes, (bytes) => new TextDecoder().decode(bytes));
   // One wrong character is more likely damage than a new name.

@@ -5,17 +5,17 @@ import { sitesWithBackups } from "../../repository/sites/pick-sites.ts";
 import { nameList, shortNameList } from "../../text/text.ts";
 import type { CopiedSnapshot } from "./copy-snapshots.ts";
 
-/** Names the sites that a copy of the sites in `copied` has left out. Undefined: none. */
+/** Names the sites with backups that are not in `copied`. Undefined if there are none. */
 export async function otherSitesText(whole: Repository, copied: readonly Repository[]): Promise<string | undefined> {
   const others = (await sitesWithBackups(whole))
     .filter(({ number, ended }) => ended !== "removed" && !copied.some(({ site }) => site?.number === number))
     .map(({ name }) => name);
   if (others.length === 0) return undefined;
   const flags = nameList(others.map((name) => `${Flag.site} ${name}`));
-  return `this copies only the site of the agent's file. To copy the rest of the repository, repeat the command with ${flags}`;
+  return `this copies only the site of the agent's file. To copy the rest of the repository, repeat the command with ${flags}${others.length > 1 ? ", one site at a time" : ""}`;
 }
 
-/** Names the copied snapshots that are held in the source. A hold stays there, so that its release there is enough. */
+/** Names the copied snapshots that are held in the source. Holds are not copied, so that one release ends a hold. */
 export async function holdsText(source: Repository, results: readonly CopiedSnapshot[]): Promise<string | undefined> {
   if (results.length === 0) return undefined;
   const held = await heldSnapshots(source);

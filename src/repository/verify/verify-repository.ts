@@ -276,6 +276,7 @@ export async function verifySites(sites: readonly Repository[], options: ReportO
   });
   const sum = (key: "snapshots" | "packs" | "read" | "messages"): number =>
     results.reduce((all, one) => all + one[key], 0);
+  const lifecycle = results.find((one) => one.lifecycle?.expiry)?.lifecycle;
   return {
     snapshots: sum("snapshots"),
     packs: sum("packs"),
@@ -284,6 +285,6 @@ export async function verifySites(sites: readonly Repository[], options: ReportO
     damages: [...new Map(results.flatMap(({ damages }) => damages.map((one) => [one.object, one]))).values()],
     accepted: [...new Map(results.flatMap(({ accepted }) => accepted.map((one) => [one.object, one]))).values()],
     unavailable: results.flatMap(({ unavailable }) => unavailable),
-    ...results.flatMap(({ lifecycle }) => (lifecycle?.expiry ? { lifecycle } : []))[0],
+    ...(lifecycle && { lifecycle }),
   };
 }

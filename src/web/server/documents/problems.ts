@@ -72,7 +72,7 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
   if (same.every(({ id }) => /^unfinished .* blocked$/s.test(id))) return `A restore of ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("unfinished "))) return `An undo or merge of ${who} has not ended.`;
-  // That a stream is gone says more than its earlier losses.
+  // The deletion of a stream matters more than its earlier losses.
   if (new Set(same.filter(isGone).map(streamOf)).size === count) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
   if (same.every(({ id }) => id.startsWith("tail "))) return `The history of ${who} is not restored yet.`;
   if (same.every(({ id }) => id.startsWith("damaged-replica "))) return `A replica of ${who} is damaged.`;
