@@ -22,6 +22,9 @@ export interface Change {
   readonly emptyDisk?: boolean;
 }
 
+/** The system hands out a freed port again, and Relight would take the new server for the site that was there. */
+const formerPorts = new Set<number>();
+
 /** Connects for the time of `work`. */
 export async function withConnection<Result>(
   url: string,
@@ -94,13 +97,14 @@ export class Place implements AsyncDisposable {
   /** `meanwhile` runs while the server is down. */
   async restart({ name, newAddress, emptyDisk }: Change = {}, meanwhile?: () => Promise<unknown>): Promise<void> {
     const { port } = this.#server;
+    formerPorts.add(port);
     await this.#server.stop();
     if (emptyDisk) await rm(this.#disk, { recursive: true });
     await meanwhile?.();
     this.#name = name === undefined ? this.#name : (name ?? undefined);
     const options = { version: this.#version, name: this.#name, storeDirectory: this.#disk };
     this.#server = await LocalServer.start({ ...options, port: newAddress ? undefined : port });
-    if (newAddress && this.#server.port === port) await this.restart({ newAddress });
+    if (newAddress && formerPorts.has(this.#server.port)) await this.restart({ newAddress });
   }
 
   api(subject: string, body?: object): Promise<unknown> {
