@@ -4,5 +4,5 @@ description: Keeps NATS JetStream backed up, verified and drilled
 type: application
 kubeVersion: ">=1.29.0-0"
 keywords: [nats, jetstream, backup]
-version: 1.1.0
-appVersion: 1.1.0
+version: 1.2.0
+appVersion: 1.2.0
