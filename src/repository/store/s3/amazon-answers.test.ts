@@ -44,6 +44,14 @@ describe("an S3 store with Amazon's answers", () => {
     assert.equal((await fetch(`${server.endpoint}/backups/other`, { method: "PUT", body: "x" })).status, 400);
   });
 
+  it("says what is wrong with an endpoint that lacks its scheme, or ends with the bucket", async () => {
+    await using server = await UnrulyS3.start();
+    for (const endpoint of [new URL(server.endpoint).host, "localhost:9000", "minio.example.com"])
+      assert.throws(() => s3Store("s3://backups", { endpoint }), { code: "USAGE", hint: /https:\/\/ or http:/ });
+    const store = s3Store("s3://backups", { endpoint: `${server.endpoint}/backups` });
+    await assert.rejects(store.list(""), { code: "STORE_FAILED", hint: /ends with the bucket's name/ });
+  });
+
   it("takes no list for complete that is truncated and has no token", async () => {
     await using server = await UnrulyS3.start();
     for (const number of [1, 2, 3]) await open(server).put(packName(number), Buffer.from("x"));

@@ -52,7 +52,7 @@ export class S3Service implements RemoteService {
   }
 
   async list(query: PageQuery, signal: AbortSignal): Promise<Page> {
-    if (!query.withVersions) return await listObjects(this.#call(signal), query);
+    if (!query.withVersions) return await listObjects(this.#call(signal), query).catch(explainListing);
     try {
       const page = await listVersions(this.#call(signal), query);
       this.#bucket.hidesVersions = false;
@@ -153,4 +153,11 @@ export class S3Service implements RemoteService {
     const send = (command: Parameters<S3Client["send"]>[0]): Promise<unknown> => client.send(command, { abortSignal });
     return { sdk, send: send as S3Client["send"], Bucket: this.#bucket.name };
   }
+}
+
+/** A server takes a listing for a read of an object if the endpoint already ends with the bucket, as consoles show it. */
+function explainListing(error: unknown): never {
+  if ((error as Error).name !== "NoSuchKey") throw error;
+  const hint = "If the endpoint ends with the bucket's name, leave that out of --s3-endpoint or AWS_ENDPOINT_URL.";
+  throw new RemoteFailure("unusable", "the server does not list the bucket (NoSuchKey)", hint, { cause: error });
 }

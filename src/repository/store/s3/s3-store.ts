@@ -27,6 +27,11 @@ export function s3Store(typed: string, options: S3Options = {}): RemoteStore {
   const [, bucket, folder] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(url) ?? [];
   if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
   const endpoint = server ?? options.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
+  if (endpoint && !/^https?:\/\//i.test(endpoint.trim())) {
+    throw new RelightError("USAGE", "the S3 endpoint must be a URL, such as https://minio.example.com:9000", {
+      hint: "Begin it with https:// or http://, in --s3-endpoint, AWS_ENDPOINT_URL, or `s3 endpoint` in the agent's file.",
+    });
+  }
   const settings = {
     endpoint,
     profile: options.profile,
