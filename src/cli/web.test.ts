@@ -14,6 +14,7 @@ describe("relight web", () => {
       const repository = await Repository.init(new DiskStore(join(directory, "repository")), undefined);
       const change = { id: "1", user: "alice", what: "Restore of ORDERS", command: "", text: "" };
       await noteChange(repository, { ...change, state: "begun" });
+      await noteChange(repository, { ...change, id: "2", state: "done", text: "One is back.\nTwo is not." });
       const place = ["-r", repository.store.address];
       const [open, changes, json, user] = await Promise.all([
         runRelight(directory, ["web", "--listen", "0.0.0.0:0", ...place]),
@@ -24,6 +25,7 @@ describe("relight web", () => {
       assert.deepEqual([open.code, changes.code, user.code], [2, 0, 2]);
       assert.match(open.stderr, /others can reach 0\.0\.0\.0, so people have to sign in/);
       assert.match(changes.stdout, / alice +Restore of ORDERS: begun$/m);
+      assert.match(changes.stdout, /ORDERS: done\n +One is back\.\n +Two is not\.$/m);
       new ShippedSchemas().check("web-changes", summaryOf(json));
       new ShippedSchemas().check("web", summaryOf(user));
       assert.match(user.stderr, /there is no terminal to ask for a password on/);

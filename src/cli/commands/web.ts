@@ -184,10 +184,9 @@ function registerChanges(parent: Command): void {
 
 const changesRenderer: Renderer<Awaited<ReturnType<typeof listChanges>>> = {
   text(changes) {
-    const rows = changes.map(({ time, user, what, state, text }) => [
-      time.toISOString().slice(0, 19).replace("T", " "),
-      user,
-      `${what}: ${state}${text === "" ? "" : `: ${text}`}`,
+    const rows = changes.flatMap(({ time, user, what, state, text }) => [
+      [time.toISOString().slice(0, 19).replace("T", " "), user, `${what}: ${state}`],
+      ...text.split("\n").flatMap((line) => (line === "" ? [] : [["", "", `  ${line}`]])),
     ]);
     printText(renderTable(["Time (UTC)", "User", "Change"], rows));
   },

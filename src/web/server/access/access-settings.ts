@@ -123,6 +123,7 @@ function proxyAddress(typed: string): URL {
   throw new RelightError(
     "USAGE",
     `"${redactUrl(typed)}" is not the address of a proxy, such as https://relight.example.com`,
+    { hint: "The web UI needs https and a host name or port of its own. It does not work below a path." },
   );
 }
 
