@@ -58,7 +58,12 @@ export async function keepAgent(
         renewal.abort();
       } catch (error) {
         const { message, hint } = asRelightError(error);
-        say("trouble", `the agent keeps the old configuration, because the new one has errors:\n${message}`, hint);
+        const text = `the agent keeps the old configuration, because the new one has errors:\n${message}`;
+        say(
+          "trouble",
+          text,
+          `${hint}\nIf you have changed a variable, restart the agent: a reload does not read those.`,
+        );
       }
     };
     if (isReloadDue) reload.now();
