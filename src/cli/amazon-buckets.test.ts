@@ -68,6 +68,29 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.equal(unknown.length, 1);
   });
 
+  it("fails the setup and the status for such a rule without an agent, and names it once it has struck", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using story = await BucketStory.start(s3.bucket, s3.endpoint);
+    s3.amazon.lifecycle = lifecycleRule("");
+    s3.amazon.denied.add("s3:GetLifecycleConfiguration");
+    const setup = `setup --yes -s ${story.server.server.url}`;
+    const { stdout } = await story.run(1, setup);
+    assert.match(stdout, /^ok +backup: 1 stream/m);
+    assert.match(stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
+    assert.equal(stdout.match(/tidy up/g)?.length, 1, stdout);
+    assert.match((await story.run(1, "status")).stdout, /will delete all its backups.*"tidy up"/);
+
+    s3.amazon.lifecycle = lifecycleRule("other/");
+    assert.match((await story.run(0, "status")).stdout, /1 stream is safe/);
+    await story.run(0, setup);
+
+    s3.amazon.lifecycle = lifecycleRule("");
+    s3.objects.delete("nats/config");
+    const { stderr } = await story.run(10, "status");
+    assert.match(stderr, /still has snapshots, but its file config is gone.*"tidy up"/);
+    assert.doesNotMatch(stderr, /relight init/);
+  });
+
   it("RP-34 names archived packs, stores their data again, and restores them after the thaw that it suggests", async () => {
     await using s3 = await UnrulyS3.start();
     await using story = await backedUp(s3);

@@ -19,6 +19,7 @@ import { decodeRecord, type StreamRecord } from "./snapshots/stream-record.ts";
 import { Timeline } from "./snapshots/timeline.ts";
 import { addOnlyStore } from "./store/add-only-store.ts";
 import { claimPlace, refuseUsedPlace } from "./store/claim-place.ts";
+import { readLifecycle } from "./store/lifecycle.ts";
 import { listOwn } from "./store/object-names.ts";
 import { isSetAside } from "./store/set-aside.ts";
 import { siteStore } from "./store/site-store.ts";
@@ -120,7 +121,11 @@ export class Repository implements Catalogue {
   async checkPlace(): Promise<void> {
     const found = await readConfig(this.store).catch(ignoring("REPOSITORY_NOT_FOUND"));
     if (found?.id === this.config.id) return void (await this.keyRing.current());
-    throw lostRepository(this.store, found && "another repository now", await emptiedHint(this.store, configName));
+    throw lostRepository(
+      this.store,
+      found && "another repository now",
+      found ? await emptiedHint(this.store, configName) : await missingConfigHint(this.store),
+    );
   }
 
   /** The same repository and site, reached through another wrapper of the whole store. */
@@ -255,6 +260,18 @@ export const lostRepository = ({ address }: Store, what = "not a repository any 
     hint: hint ?? "Is its volume still mounted? Was it moved or deleted?",
   });
 
+/** Says what has become of the repository. Undefined if nothing shows that there was one. Never throws. */
+export async function missingConfigHint(store: Store): Promise<string | undefined> {
+  const emptied = await emptiedHint(store, configName);
+  if (emptied || !(await store.list("snapshots/").catch(ignoring()))?.length) return emptied;
+  const { expiry } = (await readLifecycle(store, undefined)) ?? {};
+  return (
+    `It still has snapshots, but its file ${configName} is gone, and they cannot be read without it. ` +
+    (expiry ? `The likely cause: ${expiry.text}. Remove that rule. ` : "") +
+    "Restore from a second copy if you need to, and make a new repository in another place."
+  );
+}
+
 async function readConfig(store: Store): Promise<Config> {
   try {
     const bytes = await store.get(configName);
@@ -265,7 +282,7 @@ async function readConfig(store: Store): Promise<Config> {
     if (config.format === "relight-repository" && config.formatVersion === 1 && isWhole) return config;
   } catch (error) {
     if (isRelightError(error, "OBJECT_MISSING")) {
-      const hint = await emptiedHint(store, configName);
+      const hint = await missingConfigHint(store);
       throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, { cause: error, hint });
     }
     if (isRelightError(error)) throw error;

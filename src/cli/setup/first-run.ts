@@ -15,9 +15,12 @@ import type { Repository } from "../../repository/repository.ts";
 import { undecided } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
+import { readLifecycle } from "../../repository/store/lifecycle.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { agentHost } from "../agent-host.ts";
 import { siteOfServers } from "../connect-site.ts";
+import { storeOf } from "../options/repository-options.ts";
 import { printSiteNotices } from "../output/site-notices.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { tool } from "../version.ts";
@@ -33,7 +36,7 @@ interface BackedUp {
   readonly entries: readonly StreamEntry[];
 }
 
-/** Backs up, restores in a drill, and makes the second copy. Throws only CANCELLED. */
+/** Backs up, restores in a drill, makes the second copy, and checks that the buckets keep all that. Throws only CANCELLED. */
 export async function* firstRun(context: SetupContext, settings: AgentSettings): AsyncGenerator<Tried> {
   const done: BackedUp[] = [];
   yield* await tryAll(context, [["backup", () => backUp(context, settings, (one) => done.push(one))]]);
@@ -44,6 +47,7 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
     else yield* await tryAll(context, [["drill", () => drill(context, one)]]);
     for (const { repository } of settings.copies)
       yield* await tryAll(context, [["copy", () => copy(context, one, repository)]]);
+    yield* await expiries(settings);
     if (!settings.site && (await isCluster(context, settings).catch(ignoring()))) {
       const warning = `To be told of a lost server, and to recover from one, the agent needs \`system context\` in ${settings.file}`;
       yield {
@@ -54,6 +58,19 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
       };
     }
   }
+}
+
+/** Call it after the backup: a user who may not read the rules sees them only in the expiry of an object. */
+async function expiries(settings: AgentSettings): Promise<readonly Tried[]> {
+  const found = await Array.fromAsync([settings, ...settings.copies], async ({ repository }) => {
+    // The steps before this one have told of a place that cannot be opened.
+    const store = await storeOf(repository).catch(ignoring());
+    const { expiry } = (store && (await readLifecycle(store, undefined))) ?? {};
+    if (!store || !expiry) return [];
+    const error = new RelightError("BUCKET_EXPIRES", expiry.text, { hint: expiryAdvice });
+    return [{ what: store.address, text: error.message, error }];
+  });
+  return found.flat();
 }
 
 async function copy({ signal }: SetupContext, { repository }: BackedUp, place: RepositorySettings): Promise<string> {

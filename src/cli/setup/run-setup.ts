@@ -135,7 +135,11 @@ async function* trials(
     yield* await checkService(context, trial);
     return yield* testsAlarm ? await testAlarm(context, trial) : [];
   }
-  yield* firstRun(context, settings);
+  const said = new Set<string>();
+  for await (const one of firstRun(context, settings)) {
+    said.add(one.text);
+    yield one;
+  }
   if (service) {
     const added = await passOnVariables(settings, service);
     const text = `it gets ${added.join(", ")} of this shell, through ${service.environment}`;
@@ -147,7 +151,9 @@ async function* trials(
     );
     const failed = checks.filter(({ error }) => error);
     // The test alarm tells of a missing receiver.
-    const told = checks.filter(({ what, error, warning }) => error || (warning && what !== "alarms"));
+    const told = checks.filter(
+      ({ what, text, error, warning }) => error || (warning && what !== "alarms" && !said.has(text)),
+    );
     yield* told.map((one) => (one.what === "service" ? one : { ...one, what: `service, ${one.what}` }));
     if (failed.length === 0)
       yield { what: "service", text: "it passes its checks with its own variables", error: undefined };
