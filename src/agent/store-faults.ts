@@ -4,7 +4,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
 import { notEncrypted } from "../repository/not-encrypted.ts";
-import { lostRepository, missingConfigHint, Repository } from "../repository/repository.ts";
+import { lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
@@ -32,7 +32,7 @@ export async function* storeFaults(context: Context, store: Store, needsKey = fa
       if (signal?.aborted) return;
       yield fault ?? silentStore(store);
     }
-    fault = await lastingFault(store, await reading);
+    fault = lastingFault(store, await reading);
     if (fault === undefined) return;
     yield fault;
     await clockOf(context).sleep(againMs, signal);
@@ -44,9 +44,9 @@ export const silentStore = ({ address }: Store): RelightError =>
     hint: "Check that the store runs, and that this host can reach it.",
   });
 
-async function lastingFault(store: Store, error: RelightError | undefined): Promise<RelightError | undefined> {
+function lastingFault(store: Store, error: RelightError | undefined): RelightError | undefined {
   if (error?.code !== "REPOSITORY_NOT_FOUND") return error && passing.includes(error.code) ? error : undefined;
-  return existsSync(markOf(store)) ? lostRepository(store, undefined, await missingConfigHint(store)) : undefined;
+  return existsSync(markOf(store)) ? lostRepository(store) : undefined;
 }
 
 /** Only this mark tells a volume that is not mounted from a mistyped address. Without it, the agent ends at both. */

@@ -111,14 +111,16 @@ export const secretText = (wanted: string, parse = (given: string): string | und
   scalar(wanted, { type: "string" }, parse, { isSecret: true });
 
 const isWebAddress = (address: string): boolean => /^https?:$/.test(URL.parse(address)?.protocol ?? "");
+const asWebAddress = (address: string): string | undefined => (isWebAddress(address) ? address : undefined);
 
 /** Of a receiver. Its path is often the secret that lets a caller in. */
-export const webAddress = secretText("an address such as https://example.com/hook", (address) =>
-  isWebAddress(address) ? address : undefined,
-);
+export const webAddress = secretText("an address such as https://example.com/hook", asWebAddress);
 
-/** Of a store. It is no secret. */
-export const endpoint: Kind<string> = { ...webAddress, isSecret: false };
+/** Of a store. It is no secret, but errors do not repeat it, because it may hold a password. */
+export const endpoint: Kind<string> = {
+  ...secretText("an endpoint with https:// or http://, such as https://minio.example.com", asWebAddress),
+  isSecret: false,
+};
 
 /** An address that others get to see. */
 export const link = scalar(

@@ -11,7 +11,7 @@ import { type SiteStanding, StandingReader } from "../../repository/sites/site-s
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
-import { type Lifecycle, readLifecycle } from "../../repository/store/lifecycle.ts";
+import type { Lifecycle } from "../../repository/store/lifecycle.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Failure } from "./alarm.ts";
@@ -165,14 +165,6 @@ export interface StreamDrills {
   } | null;
 }
 
-/** What an agent would look after, in a repository that no agent has worked on. */
-interface WithoutAgent {
-  readonly shards: readonly LateShard[];
-  readonly faults: readonly SiteFault[];
-  /** As the bucket has it now, because no daily verification reads it. */
-  readonly lifecycle?: Lifecycle | undefined;
-}
-
 /** What a repository says of its backups, as far as an overview needs it. */
 export interface RepositoryFacts extends FollowedFacts {
   /** The last backup of each stream. */
@@ -202,7 +194,8 @@ export interface RepositoryFacts extends FollowedFacts {
   /** Undefined if no backup and no agent has asked the system account. */
   readonly site?: SiteFacts | undefined;
   readonly standing?: SiteStanding | undefined;
-  readonly withoutAgent?: WithoutAgent | undefined;
+  /** What commands have left undone, in a repository that no agent has worked on. */
+  readonly withoutAgent?: { readonly shards: readonly LateShard[]; readonly faults: readonly SiteFault[] } | undefined;
   readonly fileTargets?: FileTargets | undefined;
   /** Undefined unless the agents are shards. */
   readonly shards?: readonly ShardState[] | undefined;
@@ -312,11 +305,6 @@ export class FactReader {
     const earlier = await earlierLosses(repository, untold, (name) =>
       once(`losses ${name.name}`, () => readUndamaged(repository, name).then((one) => one && lossesOf(one))),
     );
-    const lifecycle = targets
-      ? undefined
-      : await once<Lifecycle | undefined>(`lifecycle in minute ${Math.floor(now.getTime() / 60_000)}`, () =>
-          readLifecycle(repository.store, newest.verification?.content.lifecycle),
-        );
     this.#known = needed;
     return {
       earlierLosses: earlier,
@@ -327,7 +315,7 @@ export class FactReader {
       standing: await this.#standing.read(),
       withoutAgent: targets
         ? undefined
-        : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots), lifecycle },
+        : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },
       shards: await this.#shards.read(newest, now),
       ...(await followedFacts(repository, streams, targets, now)),
       restores: await readRestores(repository, { after: streams, withOpenLosses: true, reports }),

@@ -54,11 +54,9 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
 }
 
-function expiryAlarms({ newest, withoutAgent }: RepositoryFacts): readonly Alarm[] {
+function expiryAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
   const places = [
-    withoutAgent
-      ? (["the repository", withoutAgent, "Then see whether something is missing: relight verify"] as const)
-      : (["the repository", newest.verification?.content, "Then end this alarm with: relight verify"] as const),
+    ["the repository", newest.verification?.content, "Then end this alarm with: relight verify"] as const,
     ...(newest.targets?.content.copies ?? []).map(
       (copy) => [`the copy ${copy.name}`, copyReport(newest, copy), "The next copy then ends this alarm."] as const,
     ),

@@ -209,7 +209,12 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     return failure("unusable", `${endpoint} cannot be reached: ${message}`, checkProxy);
   }
   if (certificate.test(code)) {
-    return failure("unusable", `the certificate of ${endpoint} is not trusted (${message})`, checkCertificate);
+    // After a semicolon Node recommends one of its own flags.
+    return failure(
+      "unusable",
+      `the certificate of ${endpoint} is not trusted (${message.split(";")[0]})`,
+      checkCertificate,
+    );
   }
   if (isOfKms(error) && !isTransient(error)) {
     const key = error.upload?.SSEKMSKeyId ? `the KMS key of ${encryptionSetting}` : "the bucket's KMS key";
@@ -245,7 +250,8 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
         "Check the network, the bucket's name and --s3-endpoint. If the server has no host names for buckets, set --s3-addressing to path.";
       return failure("unusable", `${hostname} cannot be reached (${code})`, hint);
     }
-    const hint = "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL.";
+    const hint =
+      "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL, with https or http as the server expects.";
     return failure("unusable", `${endpoint} cannot be reached (${code || message})`, hint);
   }
   if (isBusyStatus(status) && isForeign(error)) {
