@@ -2,7 +2,7 @@ import type { RequestListener } from "node:http";
 import { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import type { Failure } from "../maintenance/overview/alarm.ts";
-import type { Repository } from "../repository/repository.ts";
+import { fateOf, type Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { storeWords } from "../repository/store/store-kinds.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
@@ -93,7 +93,7 @@ export async function openConfigured(
   try {
     return await host.openRepository(settings, wrap);
   } catch (error) {
-    const hint = isRelightError(error) ? hints[error.code]?.(settings) : undefined;
+    const hint = isRelightError(error) && !fateOf(error) ? hints[error.code]?.(settings) : undefined;
     if (!isRelightError(error) || hint === undefined) throw error;
     throw new RelightError(error.code, error.message, { context: error.context, cause: error, hint });
   }

@@ -4,7 +4,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
 import { notEncrypted } from "../repository/not-encrypted.ts";
-import { lostRepository, Repository } from "../repository/repository.ts";
+import { fateOf, lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
@@ -46,7 +46,7 @@ export const silentStore = ({ address }: Store): RelightError =>
 
 function lastingFault(store: Store, error: RelightError | undefined): RelightError | undefined {
   if (error?.code !== "REPOSITORY_NOT_FOUND") return error && passing.includes(error.code) ? error : undefined;
-  return existsSync(markOf(store)) ? lostRepository(store) : undefined;
+  return existsSync(markOf(store)) ? lostRepository(store, undefined, fateOf(error)) : undefined;
 }
 
 /** Only this mark tells a volume that is not mounted from a mistyped address. Without it, the agent ends at both. */

@@ -79,16 +79,19 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.match(stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
     assert.equal(stdout.match(/tidy up/g)?.length, 1, stdout);
     assert.match((await story.run(1, "status")).stdout, /will delete all its backups.*"tidy up"/);
+    assert.match((await story.run(0, "backup --quiet")).stderr, /^warning: the lifecycle rule "tidy up"/m);
 
     s3.amazon.lifecycle = lifecycleRule("other/");
+    assert.equal((await story.run(0, "backup --quiet")).output, "");
     assert.match((await story.run(0, "status")).stdout, /1 stream is safe/);
     await story.run(0, setup);
 
     s3.amazon.lifecycle = lifecycleRule("");
     s3.objects.delete("nats/config");
-    const { stderr } = await story.run(10, "status");
-    assert.match(stderr, /still has snapshots, but its file config is gone.*"tidy up"/);
-    assert.doesNotMatch(stderr, /relight init/);
+    for (const { output } of [await story.run(10, "status"), await story.run(10, setup)]) {
+      assert.match(output, /still has snapshots, but its file config is gone.*"tidy up"/);
+      assert.doesNotMatch(output, /relight init/);
+    }
   });
 
   it("RP-34 names archived packs, stores their data again, and restores them after the thaw that it suggests", async () => {

@@ -260,8 +260,12 @@ export const lostRepository = ({ address }: Store, what = "not a repository any 
     hint: hint ?? "Is its volume still mounted? Was it moved or deleted?",
   });
 
+/** Of REPOSITORY_NOT_FOUND: its hint, if that tells what has become of a repository. No other advice may replace it. */
+export const fateOf = ({ context, hint }: RelightError): string | undefined =>
+  context.hadRepository ? hint : undefined;
+
 /** Says what has become of the repository. Undefined if nothing shows that there was one. Never throws. */
-export async function missingConfigHint(store: Store): Promise<string | undefined> {
+async function missingConfigHint(store: Store): Promise<string | undefined> {
   const emptied = await emptiedHint(store, configName);
   if (emptied || !(await store.list("snapshots/").catch(ignoring()))?.length) return emptied;
   const { expiry } = (await readLifecycle(store, undefined)) ?? {};
@@ -283,7 +287,8 @@ async function readConfig(store: Store): Promise<Config> {
   } catch (error) {
     if (isRelightError(error, "OBJECT_MISSING")) {
       const hint = await missingConfigHint(store);
-      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, { cause: error, hint });
+      const options = { cause: error, hint, context: hint ? { hadRepository: true } : {} };
+      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, options);
     }
     if (isRelightError(error)) throw error;
   }

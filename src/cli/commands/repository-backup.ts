@@ -8,6 +8,9 @@ import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
+import { readLifecycle } from "../../repository/store/lifecycle.ts";
+import type { Store } from "../../repository/store/store.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
@@ -132,6 +135,7 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
     });
     progress.clear();
     await warnOfSlips(flags, backup);
+    await warnOfExpiry(whole.store);
     const seconds = (clock.monotonic() - began) / 1_000;
     return { backup, site: repository.site.name, notices, accounts: shown, seconds, isRepack: flags.repack };
   },
@@ -191,6 +195,7 @@ const following = (
       { openSite },
       { siteOfServers },
     ] = await loading;
+    await warnOfExpiry(whole.store);
     const accounts = use(new ReconnectingAccounts((connecting) => openAccountSessions(command, connecting)));
     const site = usesSite(command) ? use(new KeptSessions(use(await openSite(command, signal)))) : undefined;
     const connect = async () => site ?? (await accounts.connect(signal));
@@ -256,6 +261,12 @@ async function warnOfSlips(
   for (const text of nearMisses(shownNames().streamsOf(exclude), present)) printWarning(`${Flag.exclude}: ${text}\n`);
   for (const text of nearMisses(shownNames().streamsOf(expectPurges), present))
     printWarning(`${Flag.expectPurges}: ${text}\n`);
+}
+
+/** Where cron makes the backups, no other command may ever run. */
+async function warnOfExpiry(store: Store): Promise<void> {
+  const { expiry } = (await readLifecycle(store, undefined)) ?? {};
+  if (expiry) printWarning(`${expiry.text}. ${expiryAdvice}\n`);
 }
 
 /** The flags of each further account, by its name. */

@@ -18,6 +18,7 @@ import type { Failure } from "./alarm.ts";
 import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
+import { LifecycleReader } from "./lifecycle-reader.ts";
 import { wholeSeconds } from "./partial-drills.ts";
 import { withPresentDamage } from "./present-damage.ts";
 import type { ReplicasReport } from "./replicas-report.ts";
@@ -194,6 +195,8 @@ export interface RepositoryFacts extends FollowedFacts {
   /** Undefined if no backup and no agent has asked the system account. */
   readonly site?: SiteFacts | undefined;
   readonly standing?: SiteStanding | undefined;
+  /** Of the repository's bucket. */
+  readonly lifecycle?: Lifecycle | undefined;
   /** What commands have left undone, in a repository that no agent has worked on. */
   readonly withoutAgent?: { readonly shards: readonly LateShard[]; readonly faults: readonly SiteFault[] } | undefined;
   readonly fileTargets?: FileTargets | undefined;
@@ -242,11 +245,13 @@ export class FactReader {
   readonly #repository: Repository;
   readonly #shards: ShardReader;
   readonly #standing: StandingReader;
+  readonly #lifecycle: LifecycleReader;
   #known = new Map<string, unknown>();
 
   constructor(repository: Repository) {
     this.#repository = repository;
     this.#standing = new StandingReader(repository);
+    this.#lifecycle = new LifecycleReader(repository.store);
     this.#shards = new ShardReader(repository.store);
   }
 
@@ -313,6 +318,7 @@ export class FactReader {
       newest,
       site,
       standing: await this.#standing.read(),
+      lifecycle: await this.#lifecycle.read(newest.verification, now),
       withoutAgent: targets
         ? undefined
         : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },

@@ -54,15 +54,16 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
 }
 
-function expiryAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
+function expiryAlarms({ newest, lifecycle }: RepositoryFacts): readonly Alarm[] {
   const places = [
-    ["the repository", newest.verification?.content, "Then end this alarm with: relight verify"] as const,
+    ["the repository", lifecycle, "Then end this alarm with: relight verify"] as const,
     ...(newest.targets?.content.copies ?? []).map(
-      (copy) => [`the copy ${copy.name}`, copyReport(newest, copy), "The next copy then ends this alarm."] as const,
+      (copy) =>
+        [`the copy ${copy.name}`, copyReport(newest, copy).lifecycle, "The next copy then ends this alarm."] as const,
     ),
   ];
-  return places.flatMap(([place, report, next]): readonly Alarm[] => {
-    const { text } = report?.lifecycle?.expiry ?? {};
+  return places.flatMap(([place, rules, next]): readonly Alarm[] => {
+    const { text } = rules?.expiry ?? {};
     if (text === undefined) return [];
     const words = causedBy(`the bucket of ${place} will delete all its backups`, {
       text,
