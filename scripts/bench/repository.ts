@@ -1,11 +1,13 @@
 // npm run bench -- repository: measures repositories beside the `nats` CLI and restic, each figure with its goal.
 // Name cases to run only those; --list shows them. --size N sets how much of what a case counts there is. --rounds N
 // sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
+// --release 692f4e61 builds that commit from git, and lets it take turns with this build in the usual cases.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { buildReleased } from "../../test/support/build-released.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { agent } from "./repository/agent.ts";
@@ -45,6 +47,7 @@ const { values, positionals } = parseArgs({
     size: { type: "string" },
     rounds: { type: "string", default: "3" },
     build: { type: "string" },
+    release: { type: "string" },
     list: { type: "boolean" },
   },
   allowPositionals: true,
@@ -70,7 +73,11 @@ for (const name of positionals.length > 0 ? positionals : usual.keys()) {
   console.log(`\n${name}: ${size} ${one.about}`);
   const scratch = await mkdtemp(join(tmpdir(), "relight-bench-"));
   try {
-    const bench = new Bench({ program, nats, size, rounds: Number(values.rounds), scratch });
+    const commit = values.release ?? one.release;
+    const release = commit
+      ? { commit, program: await buildReleased(commit, await mkdtemp(join(scratch, "release-"))) }
+      : undefined;
+    const bench = new Bench({ program, release, nats, size, rounds: Number(values.rounds), scratch });
     await one.run(bench);
     ratios.push(...bench.ratios);
   } finally {

@@ -10,12 +10,22 @@ export interface BenchCase {
   readonly about: string;
   /** The goals are for this size. */
   readonly size: number;
+  /** The commit that the goals compare with, if any. */
+  readonly release?: string;
   run(bench: Bench): Promise<void>;
+}
+
+export interface Release {
+  readonly commit: string;
+  /** The path of its bin/relight.js. */
+  readonly program: string;
 }
 
 export interface BenchOptions {
   /** The path of bin/relight.js. */
   readonly program: string;
+  /** An earlier build to compare with. */
+  readonly release?: Release | undefined;
   /** The path of the `nats` CLI. */
   readonly nats: string;
   readonly size: number;
@@ -29,7 +39,7 @@ export interface RunOptions {
   /** The processes whose processor time counts as the server's. */
   readonly servers?: readonly { readonly pid: number }[];
   /** Another build's bin/relight.js. */
-  readonly program?: string;
+  readonly program?: string | undefined;
   /** The exit code that the command must have. Default: 0. */
   readonly code?: number;
   /** What the servers still have to do after the command. It counts as the command's time. */
@@ -75,6 +85,7 @@ export class Bench {
   readonly size: number;
   readonly rounds: number;
   readonly scratch: string;
+  readonly release: Release | undefined;
   readonly ratios: Ratio[] = [];
   readonly #options: BenchOptions;
   readonly #temporary: string;
@@ -84,6 +95,7 @@ export class Bench {
     this.size = options.size;
     this.rounds = options.rounds;
     this.scratch = options.scratch;
+    this.release = options.release;
     this.#temporary = join(options.scratch, "tmp");
     mkdirSync(this.#temporary);
   }

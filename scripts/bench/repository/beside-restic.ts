@@ -11,8 +11,30 @@ type RatioGoals = Partial<Record<"backup" | "next" | "restore", number>>;
 /** The rounds of one job. */
 interface Turns {
   readonly ours: Run[];
+  readonly released: Run[];
   readonly cli: Run[];
   readonly restic: Run[];
+}
+
+const noTurns = (): Turns => ({ ours: [], released: [], cli: [], restic: [] });
+
+/** A build of Relight, with a repository of its own. */
+interface Build {
+  readonly name: "ours" | "released";
+  readonly repository: readonly string[];
+  readonly program?: string;
+}
+
+/** Each round has another one first, so that neither always finds the server as the other has left it. */
+function buildsOf({ release, scratch }: Bench, directory: string, round = 0): readonly Build[] {
+  const ours: Build = { name: "ours", repository: ["--repository", join(scratch, directory)] };
+  if (!release) return [ours];
+  const released: Build = {
+    name: "released",
+    repository: ["--repository", join(scratch, `${directory}-released`)],
+    program: release.program,
+  };
+  return round % 2 === 0 ? [released, ours] : [ours, released];
 }
 
 export const besideRestic = (version: string, size: number, goals: RatioGoals): BenchCase => ({
@@ -24,14 +46,14 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
     await site.addEvents(bench.size);
     const at = (name: string): string => join(bench.scratch, name);
     const remove = (name: string): Promise<void> => rm(at(name), { recursive: true, force: true });
-    const own = ["--repository", at("relight")];
     const restic = (...args: string[]): Promise<Run> => bench.restic(["--repo", at("restic"), ...args]);
     const names = ["relight", "nats", "restic"];
 
-    const backups: Turns = { ours: [], cli: [], restic: [] };
+    const backups = noTurns();
     for (let round = 0; round < bench.rounds; round++) {
-      await Promise.all(names.map(remove));
-      backups.ours.push(await site.backUp(own));
+      await Promise.all([...names, "relight-released"].map(remove));
+      for (const { name, repository, program } of buildsOf(bench, "relight", round))
+        backups[name].push(await site.backUp(repository, program));
       backups.cli.push(await site.backUpByCli(at("nats")));
       await restic("init");
       backups.restic.push(await restic("backup", at("nats")));
@@ -40,9 +62,10 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
     report(bench, `first backup, ${version}`, backups, goals.backup);
     for (const name of names) bench.print(`  stored by ${name}`, (await sizeOf(at(name))).bytes / 2 ** 20, "MiB");
 
-    const restores: Turns = { ours: [], cli: [], restic: [] };
+    const restores = noTurns();
     for (let round = 0; round < bench.rounds; round++) {
-      restores.ours.push(await site.restore(own));
+      for (const { name, repository, program } of buildsOf(bench, "relight", round))
+        restores[name].push(await site.restore(repository, program));
       await remove("nats");
       restores.restic.push(await restic("restore", `latest:${at("nats")}`, "--target", at("nats")));
       restores.cli.push(await site.restoreByCli(at("nats")));
@@ -51,11 +74,12 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
     report(bench, `restore, ${version}`, restores, goals.restore);
 
     // The restores have made the stream anew, which the first backup after them has to find out.
-    await site.backUpAgain(own);
-    const nexts: Turns = { ours: [], cli: [], restic: [] };
+    for (const { repository, program } of buildsOf(bench, "relight")) await site.backUpAgain(repository, program);
+    const nexts = noTurns();
     for (let round = 0; round < bench.rounds; round++) {
       await site.addToEvents(Math.ceil(bench.size / 100), round + 2);
-      nexts.ours.push(await site.backUpAgain(own));
+      for (const { name, repository, program } of buildsOf(bench, "relight", round))
+        nexts[name].push(await site.backUpAgain(repository, program));
       await remove("nats");
       nexts.cli.push(await site.backUpByCli(at("nats")));
       nexts.restic.push(await restic("backup", at("nats")));
@@ -67,16 +91,17 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
 
 /** Fills the cache of compiled code, as any host's first runs do. */
 async function warmUp(bench: Bench, version: string): Promise<void> {
-  await using site = await Site.start(bench, version);
-  const repository = ["--repository", join(bench.scratch, "first-runs")];
-  await site.addEvents(10_000);
-  await site.backUp(repository);
-  await site.addToEvents(10_000, 2);
-  await site.backUpAgain(repository);
-  for (let run = 0; run < 2; run++) await site.restore(repository);
+  for (const { repository, program } of buildsOf(bench, "first-runs")) {
+    await using site = await Site.start(bench, version);
+    await site.addEvents(10_000);
+    await site.backUp(repository, program);
+    await site.addToEvents(10_000, 2);
+    await site.backUpAgain(repository, program);
+    for (let run = 0; run < 2; run++) await site.restore(repository, program);
+  }
 }
 
-function report(bench: Bench, job: string, { ours, cli, restic }: Turns, goal: number | undefined): void {
+function report(bench: Bench, job: string, { ours, released, cli, restic }: Turns, goal: number | undefined): void {
   const [own, peer, second] = [middle(ours, "seconds"), middle(cli, "seconds"), middle(restic, "seconds")];
   bench.print("  restic", second, "s");
   const what = `${job}, ${bench.size / 1e6} M`;
@@ -85,5 +110,11 @@ function report(bench: Bench, job: string, { ours, cli, restic }: Turns, goal: n
     { what, beside: "the CLI and restic", ratio: own / (peer + second), goal },
     { what: "", beside: "the CLI alone", ratio: own / peer },
     { what: "  the server's processor time", beside: "the CLI alone", ratio: server },
+  );
+  if (!bench.release) return;
+  const beside = bench.release.commit;
+  bench.ratios.push(
+    { what: "  wall time", beside, ratio: own / middle(released, "seconds") },
+    { what: "  processor time", beside, ratio: middle(ours, "cpu") / middle(released, "cpu") },
   );
 }

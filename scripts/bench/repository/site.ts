@@ -11,7 +11,7 @@ import { fillAccount, smallStream } from "../../../test/support/fill-account.ts"
 import { readStream, type StreamContents } from "../../../test/support/read-stream.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { TcpProxy, type TcpProxyOptions } from "../../../test/support/tcp-proxy.ts";
-import type { Bench, Goals, Run } from "./bench.ts";
+import type { Bench, Goals, Run, RunOptions } from "./bench.ts";
 
 const atOnce = 8;
 
@@ -68,14 +68,17 @@ export class Site implements AsyncDisposable {
     for (let index = 0; index < count; index++) this.#streams.push(smallStream(index));
   }
 
-  /** Creates an encrypted repository, and measures the first backup into it. `repository`: the flags that name it. */
-  async backUp(repository: readonly string[]): Promise<Run> {
-    await this.#bench.relight(["init", ...repository]);
-    return await this.backUpAgain(repository);
+  /**
+   * Creates an encrypted repository, and measures the first backup into it. `repository`: the flags that name it.
+   * `program`: another build.
+   */
+  async backUp(repository: readonly string[], program?: string): Promise<Run> {
+    await this.#bench.relight(["init", ...repository], { program });
+    return await this.backUpAgain(repository, program);
   }
 
-  backUpAgain(repository: readonly string[]): Promise<Run> {
-    return this.#relight(["backup", ...repository]);
+  backUpAgain(repository: readonly string[], program?: string): Promise<Run> {
+    return this.#relight(["backup", ...repository], { program });
   }
 
   backUpByCli(directory: string): Promise<Run> {
@@ -85,9 +88,12 @@ export class Site implements AsyncDisposable {
   }
 
   /** Deletes all streams, and measures their restore. Throws if they differ afterwards. */
-  async restore(repository: readonly string[]): Promise<Run> {
+  async restore(repository: readonly string[], program?: string): Promise<Run> {
     await this.deleteStreams();
-    const run = await this.#relight(["restore", "latest", ...repository], () => this.#replicated());
+    const run = await this.#relight(["restore", "latest", ...repository], {
+      program,
+      afterwards: () => this.#replicated(),
+    });
     await inParallel([...this.#contents], atOnce, async ([name, before]) =>
       assertSameStream(before, await readStream(this.#connection, name)),
     );
@@ -144,10 +150,10 @@ export class Site implements AsyncDisposable {
     }
   }
 
-  #relight(args: readonly string[], afterwards?: () => Promise<void>): Promise<Run> {
+  #relight(args: readonly string[], options: RunOptions): Promise<Run> {
     return this.#bench.relight([...args, "--server", this.#proxy?.url ?? this.url], {
       servers: this.#servers,
-      afterwards,
+      ...options,
     });
   }
 

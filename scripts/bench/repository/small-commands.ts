@@ -1,21 +1,19 @@
-// What a command costs before it has any real work, beside the release 1.0.0.
-import { mkdir } from "node:fs/promises";
+// What a command costs before it has any real work, beside a release: 1.0.0 unless another is named.
 import { join } from "node:path";
-import { buildReleased } from "../../../test/support/build-released.ts";
-import { type BenchCase, middle, type Run, type RunOptions } from "./bench.ts";
+import { type BenchCase, middle, type Release, type Run, type RunOptions } from "./bench.ts";
 import { Site } from "./site.ts";
 
-const release = "0e67dc98";
+const usualRelease = "0e67dc98";
 /** These runs fill the code cache, and are not counted. */
 const warmUps = 2;
 
 export const smallCommands: BenchCase = {
-  about: `messages: status and a restore, beside ${release}`,
+  about: "messages: status and a restore, beside a release",
   size: 20,
+  release: usualRelease,
   async run(bench) {
-    const checkout = join(bench.scratch, "release");
-    await mkdir(checkout);
-    const builds: readonly RunOptions[] = [{ program: await buildReleased(release, checkout) }, {}];
+    const { commit: release, program } = bench.release as Release;
+    const builds: readonly RunOptions[] = [{ program }, {}];
     await using site = await Site.start(bench, "2.15");
     await site.addEvents(bench.size);
     const repository = ["--repository", join(bench.scratch, "repository")];
@@ -36,7 +34,12 @@ export const smallCommands: BenchCase = {
       bench.compare(`${words[0]}, now`, now, []);
       const ratio = (of: "cpu" | "seconds"): number => middle(now, of) / middle(before, of);
       bench.ratios.push(
-        { what: `${words[0]}, processor time`, beside: release, ratio: ratio("cpu"), goal: 0.65 },
+        {
+          what: `${words[0]}, processor time`,
+          beside: release,
+          ratio: ratio("cpu"),
+          goal: release === usualRelease ? 0.65 : undefined,
+        },
         { what: "  wall time", beside: release, ratio: ratio("seconds") },
       );
     }
