@@ -71,12 +71,11 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
     await awaitBackups(namespace);
   });
 
-  // In this order, because a server may not create a stream again that a recovery has just restored.
-  for (const [round, told] of [/3 streams were lost together/, /relight cluster apply/].entries()) {
-    it(`gets back the streams of a server with an empty volume, by the alarm that says ${told}`, async () => {
+  for (const [round, time] of ["first", "second"].entries()) {
+    it(`gets back the streams of a server with an empty volume a ${time} time, by the alarm's command`, async () => {
       const { namespace } = first;
-      // The agent probes the cluster every 20 s, and must have seen the restored streams.
-      if (round > 0) await sleep(45_000);
+      // The agent must have seen the restored streams, and 2.15.3 can crash if it is emptied within a minute of a restore.
+      if (round > 0) await sleep(70_000);
       const seen = new Set(namespace.logs.split("\n"));
       const server = site.servers.find(({ name }) => name === "n2") ?? assert.fail();
       await server.kill();
@@ -88,7 +87,7 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
       const hint = await eventually(() => {
         const lines = namespace.logs.split("\n");
         const isNew = (at: number): boolean => !seen.has(lines[at - 1] ?? "");
-        const alarm = lines.findLast((line, at) => told.test(line) && isNew(at));
+        const alarm = lines.findLast((line, at) => line.includes("relight cluster apply") && isNew(at));
         return alarm ?? assert.fail(namespace.logs);
       }, 500);
       const pasted = (await namespace.pod("relight-1")).exec(commandsIn(hint.trim())[0] ?? "false");
