@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Tolerances } from "../compare-streams.ts";
 import type { Difference } from "../difference.ts";
 import type { ConsumerFacts } from "../read-consumers.ts";
@@ -45,7 +46,7 @@ export function restoreTolerances(before: StreamContents, pair: RestorePair): To
   };
 }
 
-/** True for differences that the servers cause, although the archive's checksums are correct. */
+/** True for differences that the servers cause or make necessary, although the archive's checksums are correct. */
 export function isServersOwn(
   difference: Difference,
   before: StreamContents,
@@ -66,11 +67,25 @@ export function isServersOwn(
   const neverBegan = consumer.delivered.consumer_seq === 0 && now?.delivered.consumer_seq === 0;
   const position = ["delivered.stream_seq", "ack_floor.stream_seq"].includes(difference.field);
   if ((pair.clustered || pair.asItIs) && neverBegan && position) return true;
+  if (now && keepsStart(consumer, now, pair) && countedFields.includes(difference.field)) return true;
   // If a consumer with the policy "last" has not begun, 2.10 writes "nothing delivered" to the snapshot, and the
   // restored consumer begins with the first message. The manifest reports that it is behind.
   const notBegun = consumer.config.deliver_policy === "last" && consumer.delivered.consumer_seq === 0;
   const standing = ["delivered.stream_seq", "num_pending"].includes(difference.field);
   return pair.from.startsWith("2.10.") && notBegun && standing;
+}
+
+const countedFields = ["delivered.consumer_seq", "ack_floor.consumer_seq", "ack_floor.stream_seq"];
+
+/**
+ * A cluster before 2.15 would move the start of a consumer that has had no delivery. So a restore counts one, which is
+ * acknowledged. The consumer's position and what is pending must still be the same.
+ */
+function keepsStart(before: ConsumerFacts, { delivered, ack_floor }: ConsumerFacts, pair: RestorePair): boolean {
+  const isCounted = delivered.consumer_seq === 1 && isDeepStrictEqual(ack_floor, delivered);
+  return (
+    pair.clustered === true && !versionAtLeast(pair.to, "2.15.0") && before.delivered.consumer_seq === 0 && isCounted
+  );
 }
 
 function isOwnState(field: string, before: StreamContents, pair: RestorePair): boolean {
