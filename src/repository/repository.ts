@@ -272,7 +272,7 @@ async function missingConfigHint(store: Store): Promise<string | undefined> {
   return (
     `It still has snapshots, but its file ${configName} is gone, and they cannot be read without it. ` +
     (expiry ? `The likely cause: ${expiry.text}. Remove that rule. ` : "") +
-    "Restore from a second copy if you need to, and make a new repository in another place."
+    "Put the file back if you can. Otherwise restore from a second copy, and make a new repository in another place."
   );
 }
 
