@@ -42,8 +42,11 @@ export class RemoteConnection {
   }
 
   /** `work` may run several times, also at once. Throws a RemoteFailure, and what `connect` throws. */
-  async run<Result>(work: (attempt: Attempt) => Promise<Result>, transfer: Transfer = {}): Promise<Result> {
-    const backoff = new Backoff(this.#clock, this.#retryTimeoutMs);
+  async run<Result>(
+    work: (attempt: Attempt) => Promise<Result>,
+    { mostRetryMs = Infinity, ...transfer }: Transfer & { readonly mostRetryMs?: number } = {},
+  ): Promise<Result> {
+    const backoff = new Backoff(this.#clock, Math.min(this.#retryTimeoutMs, mostRetryMs));
     let hasReconnected = false;
     for (let moves = 0; ; ) {
       const connecting = this.#connected();

@@ -52,6 +52,17 @@ describe("an S3 store with Amazon's answers", () => {
     await assert.rejects(store.list(""), { code: "STORE_FAILED", hint: /ends with the bucket's name/ });
   });
 
+  it("soon gives up on lifecycle rules that the server always fails to show", async () => {
+    await using server = await UnrulyS3.start();
+    const clock = new SleeplessClock();
+    const store = s3Store("s3://backups", { endpoint: server.endpoint, clock });
+    await store.put(pack, Buffer.from("x"));
+    server.fault = ({ query }) => (query.has("lifecycle") ? s3Error(500, "InternalError") : undefined);
+    await assert.rejects(store.rules(), { code: "STORE_FAILED" });
+    const attempts = server.requests.filter(({ query }) => query.has("lifecycle")).length;
+    assert.ok(attempts > 1 && attempts < 12, `${attempts} attempts`);
+  });
+
   it("takes no list for complete that is truncated and has no token", async () => {
     await using server = await UnrulyS3.start();
     for (const number of [1, 2, 3]) await open(server).put(packName(number), Buffer.from("x"));
