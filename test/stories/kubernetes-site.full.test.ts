@@ -74,7 +74,8 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
   for (const [round, time] of ["first", "second"].entries()) {
     it(`gets back the streams of a server with an empty volume a ${time} time, by the alarm's command`, async () => {
       const { namespace } = first;
-      // The agent must have seen the restored streams, and 2.15.3 can crash if it is emptied within a minute of a restore.
+      // The agent needs time to see the restored streams.
+      // nats-server 2.15.3 can also crash if it returns empty within a minute of a restore.
       if (round > 0) await sleep(70_000);
       const seen = new Set(namespace.logs.split("\n"));
       const server = site.servers.find(({ name }) => name === "n2") ?? assert.fail();

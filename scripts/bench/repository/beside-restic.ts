@@ -25,7 +25,7 @@ interface Build {
   readonly program?: string;
 }
 
-/** Each round has another one first, so that neither always finds the server as the other has left it. */
+/** The builds alternate in going first, so that their order favours neither. */
 function buildsOf({ release, scratch }: Bench, directory: string, round = 0): readonly Build[] {
   const ours: Build = { name: "ours", repository: ["--repository", join(scratch, directory)] };
   if (!release) return [ours];

@@ -263,7 +263,7 @@ async function warnOfSlips(
     printWarning(`${Flag.expectPurges}: ${text}\n`);
 }
 
-/** Where cron makes the backups, no other command may ever run. */
+/** A team that backs up from cron may never run another command that would warn. */
 async function warnOfExpiry(store: Store): Promise<void> {
   const { expiry } = (await readLifecycle(store, undefined)) ?? {};
   if (expiry) printWarning(`${expiry.text}. ${expiryAdvice}\n`);

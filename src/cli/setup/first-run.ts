@@ -36,7 +36,7 @@ interface BackedUp {
   readonly entries: readonly StreamEntry[];
 }
 
-/** Backs up, restores in a drill, makes the second copy, and checks that the buckets keep all that. Throws only CANCELLED. */
+/** Backs up, restores in a drill, makes the second copy, and checks lifecycle rules. Throws only CANCELLED. */
 export async function* firstRun(context: SetupContext, settings: AgentSettings): AsyncGenerator<Tried> {
   const done: BackedUp[] = [];
   yield* await tryAll(context, [["backup", () => backUp(context, settings, (one) => done.push(one))]]);

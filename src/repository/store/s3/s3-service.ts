@@ -155,7 +155,7 @@ export class S3Service implements RemoteService {
   }
 }
 
-/** A server takes a listing for a read of an object if the endpoint already ends with the bucket, as consoles show it. */
+/** If the endpoint ends with the bucket's name, the server takes a listing for the read of an object. */
 function explainListing(error: unknown): never {
   if ((error as Error).name !== "NoSuchKey") throw error;
   const hint = "If the endpoint ends with the bucket's name, leave that out of --s3-endpoint or AWS_ENDPOINT_URL.";
