@@ -380,6 +380,22 @@ describe("a backup only adds", () => {
     assert.ok(!(await idsOf(shared)).includes(aside));
   });
 
+  it("ST-24: production is a question after a rehearsal with other streams, also if it was restarted", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, rehearsal] = [await shared.place("n1"), await shared.place("n1")];
+    await write(prod.url, real);
+    await shared.backUp(prod, named);
+    await prod.restart();
+    await write(rehearsal.url, ["TEST"], "EVENTS");
+    assert.match(await shared.ends(16, rehearsal, `backup ${named}`), /back them up now, and Relight asks/);
+    assert.equal(await shared.backUp(prod, named), "n1 claims prod");
+    await shared.ends(0, undefined, "site move prod --to n1 --yes");
+    assert.equal(await shared.backUp(prod, named), "prod");
+    const spare = await shared.place("spare");
+    await shared.ends(0, spare, `restore latest ${named}`);
+    assert.deepEqual([await read(spare.url), await read(spare.url, "EVENTS")], [real, []]);
+  });
+
   it("ST-22: a move is finished after a kill at any write, on a store that deletes nothing", async () => {
     await using shared = await SharedRepository.start();
     const { prod } = await rehearse(shared);

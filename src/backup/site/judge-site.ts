@@ -157,7 +157,11 @@ async function earlierStay(
   if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
   const bySign = byProcess >= 0 ? byProcess : byAddress;
   const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
-  if (bySign >= 0 && (differs || kinship.kind === "nothing") && (await continuesStay(bySign))) return bySign;
+  // A loss is theirs only if they have had a message from after that stay. Else the later servers stored what they lack.
+  const sharesNothingLater =
+    kinship.kind === "nothing" ||
+    (kinship.kind === "lost" && (kinship.sharedUntil ?? 0) <= Date.parse(stays[bySign + 1]?.since ?? ""));
+  if (bySign >= 0 && (differs || sharesNothingLater) && (await continuesStay(bySign))) return bySign;
   // The servers that a restore has replaced may be back under the same names and address.
   if (kinship.kind === "behind" && hasNothingSince && replaced >= 0 && (await continuesStay(replaced))) return replaced;
   if (!isContrary(kinship)) return -1;
