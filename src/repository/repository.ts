@@ -119,13 +119,13 @@ export class Repository implements Catalogue {
    * WRONG_KEY if it cannot.
    */
   async checkPlace(): Promise<void> {
-    const found = await readConfig(this.store).catch(ignoring("REPOSITORY_NOT_FOUND"));
-    if (found?.id === this.config.id) return void (await this.keyRing.current());
-    throw lostRepository(
-      this.store,
-      found && "another repository now",
-      found ? await emptiedHint(this.store, configName) : await missingConfigHint(this.store),
-    );
+    const found = await readConfig(this.store).catch((error: unknown) => {
+      throw isRelightError(error, "REPOSITORY_NOT_FOUND")
+        ? lostRepository(this.store, undefined, fateOf(error))
+        : error;
+    });
+    if (found.id === this.config.id) return void (await this.keyRing.current());
+    throw lostRepository(this.store, "another repository now", await emptiedHint(this.store, configName));
   }
 
   /** The same repository and site, reached through another wrapper of the whole store. */
