@@ -133,10 +133,13 @@ class Operator {
           tried.add("old names");
           await this.#replaceLost();
         }
-        if (/add-node/.test(text) && !tried.has("add-node")) {
+        const [, needed] = /(one|\d+) (?:more|new) servers?\b/.exec(text) ?? [];
+        if (needed && !tried.has("add-node")) {
           tried.add("add-node");
-          const { name } = await this.#scene.trial.cluster.add();
-          this.#scene.teller.tell(`${name} is added`);
+          for (let added = 0; added < (Number(needed) || 1); added++) {
+            const { name } = await this.#scene.trial.cluster.add();
+            this.#scene.teller.tell(`${name} is added`);
+          }
         }
         // The input of an operator who knows only the output, what the backups lack, and which streams were empty.
         for (const record of this.#scene.records) {
