@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
   backup,
+  before,
   remembered,
   rememberingServer,
   replicated,
@@ -88,6 +89,21 @@ describe("the next step", () => {
     assert.match(textOf(two("2.11.11")), /one server at a time/);
     assert.match(textOf(two("2.12.8")), /only when all servers answer/);
     assert.deepEqual([two("2.12.8").servers, two("2.12.8").otherwise], [["n2", "n3"], null]);
+  });
+
+  it("CP-106: does not empty a server again that has returned empty and waits for a meta leader", () => {
+    const leaderless = { leaderlessSince: before(120_000) };
+    const waiting: Situation = {
+      servers: ["!n1", "n2", "n3"],
+      meta: { leader: null, whyNoLeader: "nobody hears from a quorum" },
+      streams: [unanswered("AUDIT")],
+      memory: [remembered("AUDIT", ["n2"], leaderless)],
+      backups: [backup("AUDIT", 480)],
+    };
+    const advice = adviceFor(waiting);
+    assert.deepEqual([advice.cause, advice.servers], ["n1 does not answer", ["n1"]]);
+    assert.doesNotMatch(textOf(advice), /n2/);
+    assert.match(advice.losses.join(), /^APP\/AUDIT may be only on n1 \(n2 no longer has the data\)\./);
   });
 
   it("CP-133: has a command whose plan is complete, for a server that has returned empty", () => {

@@ -35,8 +35,13 @@ export function diskLossTexts(
     servers.filter((name) => streams.some(({ group }) => group?.includes(name) ?? true));
   const disksOf = (streams: readonly StreamHealth[]): string =>
     homesOf(streams).length === 1 ? "that disk" : "those disks";
-  const onlyThere = (streams: readonly StreamHealth[]): string =>
-    `${namesOf(streams)} ${streams.length === 1 ? "is" : "are"} only on ${nameList(homesOf(streams))}`;
+  const onlyThere = (streams: readonly StreamHealth[]): string => {
+    const verb = streams.some(({ group }) => group === null) ? "may be" : streams.length === 1 ? "is" : "are";
+    const former = [...new Set(streams.flatMap(({ movedFrom }) => movedFrom))];
+    const note =
+      former.length > 0 ? ` (${nameList(former)} no longer ${former.length === 1 ? "has" : "have"} the data)` : "";
+    return `${namesOf(streams)} ${verb} only on ${nameList(homesOf(streams))}${note}`;
+  };
   const stopped = shared.filter(({ kind }) => kind === "below-quorum");
   const lack = view.request.backups.length === 0 ? "Relight has found no backups" : "in no backup";
   return [

@@ -14,6 +14,8 @@ import { serversOfKind, type View } from "./view.ts";
  */
 export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
   const found = new Map<string, readonly StreamHealth[]>();
+  // A server with an empty store gets its streams only from a meta leader.
+  if (wasLeaderless(view)) return found;
   for (const { name } of serversOfKind(view, "alive")) {
     // A server that does not list its streams may hold all of them.
     if (!listsTwice(view, name)) continue;
@@ -22,6 +24,9 @@ export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, read
   }
   return found;
 }
+
+const wasLeaderless = ({ request: { clusterState } }: View): boolean =>
+  [clusterState.earlier, clusterState.later].some((probe) => probe && knownOr(probe.meta, null)?.leader === null);
 
 function listsTwice({ request: { clusterState } }: View, server: string): boolean {
   return [clusterState.earlier, clusterState.later].every((probe) => {

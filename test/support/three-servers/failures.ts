@@ -66,6 +66,18 @@ export const failures: readonly Failure[] = [
       return { at: Date.now(), lostDisks };
     },
   },
+  {
+    // As in Kubernetes, where one pod gets its new volume before the other.
+    name: "two-wiped-one-back",
+    alarm: "required",
+    async strike({ cluster, victim }) {
+      const other = cluster.servers.find((one) => one !== victim) ?? assert.fail("there is no second server");
+      await Promise.all([victim, other].map(({ name }) => cluster.wipe(name)));
+      const at = Date.now();
+      await victim.launch();
+      return { at, lostDisks: [other.name] };
+    },
+  },
   { name: "power-cut", alarm: "required", strike: cutPower },
   {
     // From 2.14 on the server does not start. From 2.10 to 2.12 it usually gets a new snapshot from the leader.
