@@ -67,7 +67,8 @@ def visit():
 
 
 def producer():
-    client = client_of("gateway")
+    # A name for each start. The server takes a message of QoS 2 for an unfinished one of that name and packet ID.
+    client = client_of(f"gateway-{os.getpid()}")
     acknowledged = queue.Queue()
     client.on_publish = lambda _client, _data, mid, *_: acknowledged.put(mid)
     threading.Thread(target=visit, daemon=True).start()
