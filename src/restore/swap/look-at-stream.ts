@@ -20,13 +20,17 @@ import type { ServerFact } from "./swap-job.ts";
 /** An answer that took longer may be from before a sleep of this process. */
 const freshMs = 250;
 
-/** The stream as its leader has it now, or undefined if the name is free. Throws what `findLed` throws. */
+/**
+ * The stream as its leader has it now, or undefined if the name is free. After a failure it deletes a name that has no
+ * stream, unless `isSending`: a restore under way has just such a name. Throws what `findLed` throws.
+ */
 export function findFresh(
   context: Context,
   session: Session,
   facts: readonly ServerFact[],
+  isSending: boolean,
 ): Promise<StreamInfo | undefined> {
-  const ask = (): Promise<StreamInfo | undefined> => askFresh(context, session, facts);
+  const ask = (): Promise<StreamInfo | undefined> => askFresh(context, session, facts, isSending);
   // Even the meta leader may lag behind, and not know a new stream yet.
   const isNew = allOf(since(facts, "planned", "deleting"), "restored").length > 0;
   return isNew && session.api.topology !== "standalone" ? until(context, timings.assignment, ask) : ask();
@@ -36,13 +40,14 @@ async function askFresh(
   context: Context,
   session: Session,
   facts: readonly ServerFact[],
+  isSending: boolean,
 ): Promise<StreamInfo | undefined> {
   const { api } = session;
   const { name } = planOf(facts).order.entry.config;
   const clock = clockOf(context);
   const isGone = hasDeleted(facts) || !planOf(facts).live;
   const hasFailed = allOf(facts, "setback").length > 0 || planOf(facts).work === "create";
-  const isContested = isGone && hasFailed && api.connection.info?.cluster !== undefined;
+  const isContested = isGone && hasFailed && !isSending && api.connection.info?.cluster !== undefined;
   // On a slow link every answer is late, so one counts that is about as quick as the one before.
   for (let allowedMs = freshMs; ; ) {
     const began = clock.now();

@@ -298,11 +298,11 @@ export class ServerSteps implements SwapSteps {
   }
 
   /** It does not wait for the lock, because the other holder may be waiting for this process's turn at the server. */
-  async #lookAtOnce(): Promise<LiveStream | undefined> {
+  async #lookAtOnce({ isSending = false } = {}): Promise<LiveStream | undefined> {
     const { session, journal, lock } = this.#job;
     if (await journal.hasNews(this.#stream)) this.facts.push({ kind: "news" });
     const known = knownWithoutLook(this.facts);
-    this.info = known ? known.info : await findFresh(this.#cancellable, session, this.facts);
+    this.info = known ? known.info : await findFresh(this.#cancellable, session, this.facts, isSending);
     // The server's answer came after the claims that others made while this process slept.
     if (lock?.wasContested(this.#stream)) this.facts.push({ kind: "news" });
     this.#live = this.info && (await liveStream(session, this.facts, this.info));
@@ -353,7 +353,7 @@ export class ServerSteps implements SwapSteps {
   /** A single server lets somebody create the stream while the archive arrives. */
   async #latecomer(): Promise<Latecomer | undefined> {
     for (let step = 0; ; step++) {
-      const live = await this.#lookAtOnce();
+      const live = await this.#lookAtOnce({ isSending: true });
       const state = stateOf(this.facts, live);
       if (step === 0 && (state === "missing" || state === "half-made")) return undefined;
       if (state === "saved") return { taken: takenStreams(this.facts), remove: () => this.delete() };
