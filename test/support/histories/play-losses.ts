@@ -175,11 +175,14 @@ export class LossPlayer {
     // Open losses are undone first. The summary then names the limit, and the same command for it.
     const namesLimit = (summary: Summary): boolean =>
       summary.loss_report?.only_in_backup.some(({ reason }) => reason === "lowered") === true;
+    const before = this.#ledger.present.join();
     for (let runs = 1; namesLimit(await run()) && ofLimit && runs < 5; runs++);
     await this.#look(how === "replace" ? "given-up" : "lost");
     if (chosen) this.#ledger.chose(chosen.number);
     if (ofLimit) this.#ledger.wantedBack(this.#removedByLimit);
-    this.#accident = part ? "open" : "over";
+    // A merge that changes nothing leaves no record, so the next backup reports the accident.
+    const isUnrecorded = how === "merge" && this.#accident === "unseen" && this.#ledger.present.join() === before;
+    if (!isUnrecorded) this.#accident = part ? "open" : "over";
     await this.#judge();
   }
 
