@@ -28,6 +28,11 @@ describe("the names of accounts", () => {
     );
   });
 
+  it("stay if a server that has lost its disk knows only the key", () => {
+    assert.equal(names.with(new AccountNames([{ id: shop, name: shop }])).nameOf(shop), "SHOP");
+    assert.equal(names.with(new AccountNames([{ id: shop, name: "STORE" }])).nameOf(shop), "STORE");
+  });
+
   it("never choose between namesakes, nor take the key of another account", () => {
     assert.throws(() => names.streamOf("TWIN/S"), { code: "USAGE", hint: /TWIN~ACCCCCCC.* or .*TWIN~ADDDDDDD/ });
     const posing = names.with(new AccountNames([{ id: odd, name: shop }]));

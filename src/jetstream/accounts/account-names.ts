@@ -49,9 +49,13 @@ export class AccountNames {
     return named.length === 0 ? undefined : Object.fromEntries(named);
   }
 
-  /** These names and those of `newer`, which count where both know an account. */
+  /** These names and those of `newer`, which count where both know a name. A server without an account's JWT tells none. */
   with(newer: AccountNames): AccountNames {
-    return new AccountNames([...this.#accounts, ...newer.#accounts]);
+    const known = new Map(this.#accounts.map(({ id, name }) => [id, name]));
+    const named = newer.#accounts.map((one) =>
+      one.name === one.id ? { ...one, name: known.get(one.id) ?? one.id } : one,
+    );
+    return new AccountNames([...this.#accounts, ...named]);
   }
 
   /** The same names, for a choice among these streams. A backup has streams that the site no longer has. */
