@@ -157,7 +157,7 @@ async function earlierStay(
   if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
   const bySign = byProcess >= 0 ? byProcess : byAddress;
   const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
-  // A loss is theirs only if they have had a message from after that stay. Else the later servers stored what they lack.
+  // Servers that share no message from after their stay have lost nothing: other servers stored the missing data.
   const sharesNothingLater =
     kinship.kind === "nothing" ||
     (kinship.kind === "lost" && (kinship.sharedUntil ?? 0) <= Date.parse(stays[bySign + 1]?.since ?? ""));

@@ -49,7 +49,7 @@ export class AccountNames {
     return named.length === 0 ? undefined : Object.fromEntries(named);
   }
 
-  /** These names and those of `newer`, which count where both know a name. A server without an account's JWT tells none. */
+  /** Merges two sets of names. A name in `newer` wins, unless it is only the account's key. */
   with(newer: AccountNames): AccountNames {
     const known = new Map(this.#accounts.map(({ id, name }) => [id, name]));
     const named = newer.#accounts.map((one) =>

@@ -22,7 +22,7 @@ const freshMs = 250;
 
 /**
  * The stream as its leader has it now, or undefined if the name is free. After a failure it deletes a name that has no
- * stream, unless `isSending`: a restore under way has just such a name. Throws what `findLed` throws.
+ * stream. With `isSending` the name stays, because the running restore has reserved it. Throws what `findLed` throws.
  */
 export function findFresh(
   context: Context,

@@ -67,7 +67,7 @@ def visit():
 
 
 def producer():
-    # A name for each start. The server takes a message of QoS 2 for an unfinished one of that name and packet ID.
+    # With a reused client ID, the server could deliver an unfinished QoS 2 message instead of a new one.
     client = client_of(f"gateway-{os.getpid()}")
     acknowledged = queue.Queue()
     client.on_publish = lambda _client, _data, mid, *_: acknowledged.put(mid)
