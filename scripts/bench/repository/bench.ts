@@ -141,14 +141,16 @@ export class Bench {
     console.log(line(what, value, unit, goal));
   }
 
-  async #measure(command: readonly string[], { servers = [], code = 0, afterwards }: RunOptions): Promise<Run> {
+  async #measure(command: readonly string[], options: RunOptions): Promise<Run> {
+    const { servers = [], code = 0, afterwards, program } = options;
     const serverCpu = (): number => servers.reduce((sum, { pid }) => sum + (usageOf(pid)?.cpu ?? 0), 0);
     // The user's contexts and notes must neither change a run nor be changed by it.
     const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|RESTIC_|NODE_COMPILE_CACHE)/.test(name));
     const home = {
       XDG_CONFIG_HOME: this.scratch,
       XDG_STATE_HOME: this.scratch,
-      RELIGHT_CACHE: this.scratch,
+      // Two builds that shared a cache would replace each other's compiled code at every run.
+      RELIGHT_CACHE: join(this.scratch, program ? "code-of-release" : "code"),
       TMPDIR: this.#temporary,
     };
     const env = { ...Object.fromEntries(kept), ...home, RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password };

@@ -23,9 +23,10 @@ export const smallCommands: BenchCase = {
     for (const words of [["status"], ["restore", "latest", ...server]]) {
       const runs = builds.map((): Run[] => []);
       for (let round = 0; round < warmUps + 3 * bench.rounds; round++) {
-        for (const [index, build] of builds.entries()) {
+        // The builds alternate in going first, so that their order favours neither.
+        for (const index of round % 2 === 0 ? [0, 1] : [1, 0]) {
           if (words[0] === "restore") await site.deleteStreams();
-          const run = await bench.relight([...words, ...repository], build);
+          const run = await bench.relight([...words, ...repository], builds[index]);
           if (round >= warmUps) runs[index]?.push(run);
         }
       }
