@@ -3,7 +3,7 @@
 // Words choose the jobs whose names have them.
 import assert from "node:assert/strict";
 import { cp, mkdir } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
@@ -81,14 +81,13 @@ async function fill(nc: NatsConnection, { names, each }: Load, replicas: number)
   });
 }
 
-/** A host keeps its compiled code from one run to the next. */
-const caches = cacheDirectory(process.env);
-
 /** Runs a build with a home and a repository of its own. Returns the seconds, and throws if it fails. */
 async function timed(program: string, home: string, url: string, words: readonly string[]): Promise<number> {
   const env = { HOME: home, RELIGHT_REPOSITORY: join(home, "repository"), RELIGHT_PASSWORD: "bench", NATS_URL: url };
+  // A host keeps its compiled code from one run to the next. Builds that shared a cache would replace each other's.
+  const cache = program === builtRelight ? cacheDirectory(process.env) : join(dirname(program), "cache");
   const run = await measure([process.execPath, program, ...words], {
-    env: { ...env, RELIGHT_CACHE: caches },
+    env: { ...env, RELIGHT_CACHE: cache },
     cwd: home,
   });
   assert.equal(run.code, 0, `${words.join(" ")}: ${run.said}`);
