@@ -181,7 +181,8 @@ export class LossPlayer {
     if (chosen) this.#ledger.chose(chosen.number);
     if (ofLimit) this.#ledger.wantedBack(this.#removedByLimit);
     // A merge that changes nothing leaves no record, so the next backup reports the accident.
-    const isUnrecorded = how === "merge" && this.#accident === "unseen" && this.#ledger.present.join() === before;
+    const hadNothingToDo = this.#ledger.present.join() === before && this.#ledger.missing.length === 0;
+    const isUnrecorded = how === "merge" && this.#accident === "unseen" && hadNothingToDo;
     if (!isUnrecorded) this.#accident = part ? "open" : "over";
     await this.#judge();
   }
