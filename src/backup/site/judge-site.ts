@@ -134,6 +134,8 @@ async function earlierStay(
     if (then?.kind === "no-backups") return kinship.kind === "behind";
     return then !== undefined && then.isSameCluster !== false && (isRelated(then) || then.isSameCluster === true);
   };
+  const shareLaterMessage = (at: number): boolean =>
+    (kinship.sharedUntil ?? 0) > Date.parse(stays[at + 1]?.since ?? "");
   const byProcess = lastWith((servers) => shareProcess(servers, live));
   if (byProcess >= 0 && areRivals(live, serversOf({ stays: stays.slice(byProcess + 1) }))) return byProcess;
   // Each connection to a cluster may meet another of its servers, or a cluster behind a gateway.
@@ -141,7 +143,7 @@ async function earlierStay(
   if (compareNames(last, live) === "different" && !kinship.isInPlace) {
     const byName = lastWith((servers) => compareNames(servers, live) === "same");
     // Two hosts may take turns on one disk. That is no comeback.
-    const hasLater = (kinship.sharedUntil ?? 0) > Date.parse(stays[byName + 1]?.since ?? "");
+    const hasLater = shareLaterMessage(byName);
     const wasRestored = stays.slice(byName + 1).some(({ isRestored }) => isRestored);
     const tookTurns = stays.slice(0, byName).some(({ servers }) => compareNames(servers, last) === "same");
     const lacksNothing = kinship.kind === "continues" && shareAddress(last, live);
@@ -152,15 +154,13 @@ async function earlierStay(
   const byAddress = isAtAddressOf(last) ? -1 : lastWith(isAtAddressOf);
   const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
   // They are where the site was before a failover, and have no message from since then.
-  const hasNothingSince = (kinship.sharedUntil ?? 0) <= Date.parse(stays[replaced + 1]?.since ?? "");
+  const hasNothingSince = !shareLaterMessage(replaced);
   if (byAddress >= 0 && byAddress <= replaced && hasNothingSince && isRelated(kinship)) return byAddress;
   if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
   const bySign = byProcess >= 0 ? byProcess : byAddress;
   const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
   // Servers that share no message from after their stay have lost nothing: other servers stored the missing data.
-  const sharesNothingLater =
-    kinship.kind === "nothing" ||
-    (kinship.kind === "lost" && (kinship.sharedUntil ?? 0) <= Date.parse(stays[bySign + 1]?.since ?? ""));
+  const sharesNothingLater = kinship.kind === "nothing" || (kinship.kind === "lost" && !shareLaterMessage(bySign));
   if (bySign >= 0 && (differs || sharesNothingLater) && (await continuesStay(bySign))) return bySign;
   // The servers that a restore has replaced may be back under the same names and address.
   if (kinship.kind === "behind" && hasNothingSince && replaced >= 0 && (await continuesStay(replaced))) return replaced;
