@@ -112,7 +112,7 @@ export function overdue(
   if (work.last)
     return causedBy(wrong, { ...work.last, text: `not known for sure. The last failure was ${work.last.text}` });
   return causedBy(wrong, {
-    text: "no agent was running, or the work takes too long or waits for a restore",
+    text: "no agent was running or able to use the repository, or the work takes too long or waits for a restore",
     hint: "The agent is catching up. If this alarm does not end soon, read its log.",
   });
 }
