@@ -72,8 +72,10 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await using s3 = await UnrulyS3.start();
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);
     s3.amazon.lifecycle = lifecycleRule("");
-    s3.amazon.denied.add("s3:GetLifecycleConfiguration");
     const setup = `setup --yes -s ${story.server.server.url}`;
+    assert.match((await story.run(1, `${setup} --dry-run`)).stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
+    assert.equal(s3.objects.size, 0);
+    s3.amazon.denied.add("s3:GetLifecycleConfiguration");
     const { stdout } = await story.run(1, setup);
     assert.match(stdout, /^ok +backup: 1 stream/m);
     assert.match(stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
@@ -257,6 +259,8 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       await story.run(0, `copy ${flags} ${target}`, { RELIGHT_TO_PASSWORD: "secret" });
       Object.assign(story.variables, { RELIGHT_S3_ADDRESSING: "virtual", RELIGHT_S3_ENCRYPTION: "AES256" });
       await story.restores();
+      const forgotten = await story.run(0, "restore latest ORDERS --as OTHER", { RELIGHT_S3_ENCRYPTION: "" });
+      assert.match(forgotten.stderr, /the restore is not recorded.*--s3-encryption/);
     },
   );
 

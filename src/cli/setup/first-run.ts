@@ -60,8 +60,8 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
   }
 }
 
-/** Call it after the backup: a user who may not read the rules sees them only in the expiry of an object. */
-async function expiries(settings: AgentSettings): Promise<readonly Tried[]> {
+/** A user who may not read the rules sees them only in the expiry of an object, so not in a place that is empty. */
+export async function expiries(settings: AgentSettings): Promise<readonly Tried[]> {
   const found = await Array.fromAsync([settings, ...settings.copies], async ({ repository }) => {
     // The steps before this one have told of a place that cannot be opened.
     const store = await storeOf(repository).catch(ignoring());

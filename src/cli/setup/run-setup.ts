@@ -12,7 +12,7 @@ import { writePrivate } from "../../system/files/write-private.ts";
 import { shortHash } from "../../system/process-mark.ts";
 import type { FinishedSetup } from "../output/setup-report.ts";
 import type { CommandContext } from "../perform-command.ts";
-import { firstRun } from "./first-run.ts";
+import { expiries, firstRun } from "./first-run.ts";
 import { makeConfiguration, type SetupRequest } from "./make-configuration.ts";
 import { Questions } from "./questions.ts";
 import { refuseOtherAnswers } from "./refuse-other-answers.ts";
@@ -43,7 +43,11 @@ export async function runSetup(
   const questions = asks ? new Questions(context.signal) : undefined;
   const settings = await (isNew ? makeConfiguration(context, request, questions) : loadSettings(file));
   if (!isNew) refuseOtherAnswers(request, settings);
-  if (request.dryRun) return { isNew, settings, tried: [], files: {}, serviceName: serviceName(file) };
+  if (request.dryRun) {
+    const tried = await expiries(settings);
+    for (const one of tried) context.onEvent(one);
+    return { isNew, settings, tried, files: {}, serviceName: serviceName(file) };
+  }
   const text = await readFile(file, "utf8");
   const isFirst = existsSync(files.unfinished);
   const tried: Tried[] = [];

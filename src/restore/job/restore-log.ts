@@ -138,8 +138,10 @@ export class RestoreLog implements AsyncDisposable {
     try {
       await write(repository, { account: await this.account(), site: repository.site ? [] : siteOf(api) });
     } catch (error) {
-      const { message } = asRelightError(error);
-      if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${message}`);
+      const { code, message, hint } = asRelightError(error);
+      // The hints of other failures say to run the command again, and the restore itself has not failed.
+      const reason = code === "STORE_DENIED" ? `${message}. ${hint.replace(/\.$/, "")}` : message;
+      if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${reason}`);
       this.#hasWarned = true;
     }
   }
