@@ -1,7 +1,6 @@
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { countText, formatBytes } from "../../text/text.ts";
 import { type BackupSelection, isSelected } from "./account-streams.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
@@ -30,15 +29,4 @@ export function keptProgress(
   });
   const finished = kept.entries.filter(hasFailed).length;
   return finished + parts.length > 0 ? { finished, parts } : undefined;
-}
-
-/** One line for a log. Pure. */
-export function keptText({ finished, parts }: KeptProgress, nameOf: (stream: Named) => string = keyOf): string {
-  const [first] = parts;
-  const bytes = formatBytes(parts.reduce((sum, one) => sum + one.bytes, 0));
-  const kept = [
-    ...(first ? [`${bytes} of ${parts.length === 1 ? nameOf(first) : countText(parts.length, "stream")}`] : []),
-    ...(finished > 0 ? [countText(finished, "finished stream")] : []),
-  ];
-  return `kept for the next backup: ${kept.join(", and ")}`;
 }

@@ -5,7 +5,7 @@ import { withConfiguredServers } from "../../agent/configured-site.ts";
 import { trySurvey } from "../../agent/try-system.ts";
 import { ignoring } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { signersOf } from "../../jetstream/accounts/account-jwt.ts";
+import { signersOf } from "../../jetstream/accounts/jwt-signers.ts";
 import { findSigningKeys } from "../../jetstream/accounts/signing-keys.ts";
 import type { SiteAccount } from "../../jetstream/accounts/site.ts";
 import { homeDirectory } from "../../jetstream/connection/file-reference.ts";

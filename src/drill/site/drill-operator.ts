@@ -9,8 +9,9 @@ import {
   encodeOperator,
   fmtCreds,
 } from "@nats-io/jwt";
-import { claimsOf, signersOf } from "../../jetstream/accounts/account-jwt.ts";
+import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import { signUser, unlimited } from "../../jetstream/accounts/issue-user.ts";
+import { signersOf } from "../../jetstream/accounts/jwt-signers.ts";
 import { nativeKey } from "../../jetstream/connection/native-key.ts";
 
 /**

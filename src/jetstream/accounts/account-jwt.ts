@@ -1,5 +1,4 @@
 import { jsonIn } from "../../formats/json/server-json.ts";
-import { idOfKey } from "../connection/post-quantum.ts";
 import type { SubjectRule } from "../landing.ts";
 
 /** A signing key whose users all get the permissions of its template. */
@@ -44,13 +43,6 @@ export function accountOfUser(jwt: string): string | undefined {
   return nats?.issuer_account ?? iss;
 }
 
-/** The keys that may sign for an operator or account, as the `iss` of a JWT names them. */
-export function signersOf(jwt: string): readonly string[] {
-  const { sub, nats } = claimsOf(jwt);
-  const listed = (nats?.signing_keys ?? []).map((one) => (typeof one === "string" ? one : one.key));
-  return [nats?.public_key || sub, ...listed].flatMap((key) => (key ? idOfKey(key) : []));
-}
-
 /** Undefined if the account has none. */
 export function calloutOf(accountJwt: string | undefined): Callout | undefined {
   const callout = claimsOf(accountJwt ?? "").nats?.authorization;
@@ -63,8 +55,3 @@ export const isOlderJwt = (one: string, other: string): boolean =>
 
 export const isExpiredJwt = (jwt: string, now: number): boolean =>
   (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= now;
-
-/** Whether one of these operators has signed an account's JWT. */
-export function isSignedByOperator(jwt: string, operators: readonly string[]): boolean {
-  return operators.flatMap(signersOf).includes(claimsOf(jwt).iss ?? "");
-}

@@ -6,11 +6,12 @@ import type { ConnectionSettings, Credentials } from "../connection/connection-s
 import { loadCredentials } from "../connection/load-credentials.ts";
 import { isPostQuantum, unsupportedKey } from "../connection/post-quantum.ts";
 import type { Witness } from "../landing.ts";
-import { accountOfUser, calloutOf, claimsOf, signersOf } from "./account-jwt.ts";
+import { accountOfUser, calloutOf, claimsOf } from "./account-jwt.ts";
 import { isAccountKey } from "./account-key.ts";
 import { type CredentialsRequest, commandFailed, runCredentialsCommand } from "./credentials-command.ts";
 import { calloutHint } from "./explain-refusal.ts";
 import { type Issuer, issuersOf, issueUser } from "./issue-user.ts";
+import { signersOf } from "./jwt-signers.ts";
 import type { SiteWays } from "./logins.ts";
 import { findSigningKeys, type SigningKeys } from "./signing-keys.ts";
 import { type Owner, UserOwners } from "./user-owners.ts";

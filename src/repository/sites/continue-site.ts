@@ -1,4 +1,5 @@
-import { isOlderJwt, isSignedByOperator } from "../../jetstream/accounts/account-jwt.ts";
+import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
+import { isSignedByOperator } from "../../jetstream/accounts/jwt-signers.ts";
 import type { Site, SiteAccount, SiteSurvey } from "../../jetstream/accounts/site.ts";
 
 export interface RecordedSite extends Omit<Site, "accounts"> {

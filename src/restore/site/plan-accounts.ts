@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
-import { claimsOf, isOlderJwt, isSignedByOperator } from "../../jetstream/accounts/account-jwt.ts";
+import { claimsOf, isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
+import { isSignedByOperator } from "../../jetstream/accounts/jwt-signers.ts";
 import type { SiteSurvey } from "../../jetstream/accounts/site.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
 
