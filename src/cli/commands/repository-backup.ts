@@ -9,7 +9,7 @@ import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
+import { expiryWarning } from "../../repository/store/bucket-rules.ts";
 import { readLifecycle } from "../../repository/store/lifecycle.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
@@ -267,7 +267,7 @@ async function warnOfSlips(
 /** A team that backs up from cron may never run another command that would warn. */
 async function warnOfExpiry(store: Store): Promise<void> {
   const { expiry } = (await readLifecycle(store, undefined)) ?? {};
-  if (expiry) printWarning(`${expiry.text}. ${expiryAdvice}\n`);
+  if (expiry) printWarning(`${expiryWarning(expiry.text)}\n`);
 }
 
 /** The flags of each further account, by its name. */

@@ -3,7 +3,7 @@ import { ignoring } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { KeyHolder } from "../../repository/packs/keys.ts";
-import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
+import { expiryWarning } from "../../repository/store/bucket-rules.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { isConfigured } from "../options/configured-options.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -103,7 +103,7 @@ async function init(command: Command, flags: InitFlags, store: Store): Promise<I
 async function tellOfRules(store: Store): Promise<void> {
   const { checkBucket } = await import("../../maintenance/check/check-bucket.ts");
   for (const { text, warning, error } of await checkBucket(store)) {
-    if (error) printWarning(`${text}. ${expiryAdvice}\n`);
+    if (error) printWarning(`${expiryWarning(text)}\n`);
     else if (warning) printMessage(`note: bucket: ${text}. ${warning}\n`);
   }
 }

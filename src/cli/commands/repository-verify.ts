@@ -6,7 +6,7 @@ import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
-import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
+import { expiryWarning } from "../../repository/store/bucket-rules.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { openSites } from "../options/open-sites.ts";
@@ -91,7 +91,7 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
     .filter((one) => overlaps(one.shard, shard));
   context.onEvent({ kind: "verified", verified, late });
   printLateShards(late);
-  if (verified.lifecycle?.expiry) printWarning(`${verified.lifecycle.expiry.text}. ${expiryAdvice}\n`);
+  if (verified.lifecycle?.expiry) printWarning(`${expiryWarning(verified.lifecycle.expiry.text)}\n`);
   return { verified, late, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
 }
 
