@@ -59,8 +59,11 @@ export async function tellStory(seed: number, steps: number, log: string[]): Pro
     sites.push(site);
   }
   for (const site of sites) {
-    site.name = (await shared.backUp(site.host.place, areNamed ? `--site ${site.name}` : "")).replace("new ", "");
+    const outcome = await shared.backUp(site.host.place, areNamed ? `--site ${site.name}` : "");
+    site.name = outcome.replace(/^new | claims .*/, "");
     site.backedUp = await liveTexts(site.host);
+    // On a slow store, a twin's messages are not certain to be older than the other's backup, so Relight asks.
+    if (outcome.includes(" claims ")) await operator.answer();
   }
   assert.notEqual(sites[0]?.name, sites[1]?.name);
 
@@ -138,8 +141,12 @@ export async function tellStory(seed: number, steps: number, log: string[]): Pro
       assert.equal((await operator.run(undefined, `copy --to ${copy.address}`)).code, 0);
       for (const [id, content] of stored.contents) copy.contents.set(id, content);
       for (const { name } of sites) {
-        const [original, copied] = [stored, copy].map(({ address }) => contentOf(address, "latest", name));
-        assert.deepEqual(await copied, await original, `the copy has another latest of ${name}`);
+        const original = await contentOf(stored.address, "latest", name);
+        assert.deepEqual(
+          await contentOf(copy.address, "latest", name),
+          original,
+          `the copy has another latest of ${name}`,
+        );
       }
     },
     retention: async () => {
