@@ -44,7 +44,8 @@ export async function runSetup(
   const settings = await (isNew ? makeConfiguration(context, request, questions) : loadSettings(file));
   if (!isNew) refuseOtherAnswers(request, settings);
   if (request.dryRun) {
-    const tried = await expiries(settings);
+    // Only a first setup fails for an expiry rule.
+    const tried = isNew ? await expiries(settings) : [];
     for (const one of tried) context.onEvent(one);
     return { isNew, settings, tried, files: {}, serviceName: serviceName(file) };
   }
