@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { build } from "esbuild";
 
-// Many commands need no server, and the others load the client while the key is derived from the password.
+// Many commands need no server. The others can load the client while they derive the key from the password.
 it("the command line starts without loading the NATS client", async () => {
   const main = "src/cli/main.ts";
   const { metafile } = await build({

@@ -60,7 +60,10 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
   }
 }
 
-/** A user who may not read the rules sees them only in the expiry of an object, so not in a place that is empty. */
+/**
+ * One failure for each bucket whose lifecycle rules will delete the repository or a copy. Without permission to read
+ * the rules, only the expiry date of a stored object shows them, so an empty bucket passes.
+ */
 export async function expiries(settings: AgentSettings): Promise<readonly Tried[]> {
   const found = await Array.fromAsync([settings, ...settings.copies], async ({ repository }) => {
     // The steps before this one have told of a place that cannot be opened.

@@ -41,7 +41,7 @@ export const expiryText = (rule: BucketRule): string =>
 export const expiryAdvice =
   "Even the newest backup needs the key and the data of the first day. Limit the rule to noncurrent versions or to another prefix, or remove it.";
 
-/** `text`: what `expiryText` has returned. */
+/** Adds the advice to a result of `expiryText`. */
 export const expiryWarning = (text: string): string => `${text}. ${expiryAdvice}`;
 
 export const hiddenAdvice = "Make sure that no rule deletes current objects by their age.";

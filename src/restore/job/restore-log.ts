@@ -139,7 +139,7 @@ export class RestoreLog implements AsyncDisposable {
       await write(repository, { account: await this.account(), site: repository.site ? [] : siteOf(api) });
     } catch (error) {
       const { code, message, hint } = asRelightError(error);
-      // The hints of other failures say to run the command again, and the restore itself has not failed.
+      // Only a refusal keeps its hint. Other hints may advise a repeat, although the restore has not failed.
       const reason = code === "STORE_DENIED" ? `${message}. ${hint.replace(/\.$/, "")}` : message;
       if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${reason}`);
       this.#hasWarned = true;
