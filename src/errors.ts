@@ -139,6 +139,17 @@ const entries = {
     meaning: "A stream with this name exists already.",
     hint: `Pass ${Flag.ifExists} skip to keep it, or ${Flag.ifExists} replace to replace it after a safety backup.`,
   },
+  STREAM_NOT_LOADED: {
+    exit: ExitCode.failed,
+    meaning:
+      "The server failed to load the stream at startup. Its files are still on disk, and a restore would overwrite them.",
+    hint:
+      "Copy <store_dir>/jetstream/<account>/streams/<stream> to a safe location, and find the cause in the server log. " +
+      "If the encryption key is wrong or missing, restart the server with the correct key. " +
+      "Do not create the stream with a wrong key: that destroys its messages. " +
+      "If only meta.inf is damaged, create the stream with its original configuration, then restart the server to load its consumers. " +
+      "To restore a backup instead, move the directory out of the store and run the restore again.",
+  },
   STREAM_OFFLINE: {
     exit: ExitCode.unreachable,
     meaning: "The stream has no leader: too few of its replicas are running.",

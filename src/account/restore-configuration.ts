@@ -6,6 +6,7 @@ import { shellCommand } from "../hints/shell-command.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { versionRules } from "../jetstream/version-rules.ts";
+import { findCreationRefusals } from "../restore/create/refuse-not-loaded.ts";
 import { awaitWorkers, watchOf } from "../restore/job/await-workers.ts";
 import type { StreamRestoreResult } from "../restore/job/restore-result.ts";
 import type { RunOptions } from "../restore/job/run-options.ts";
@@ -123,6 +124,8 @@ async function restoreOne(
       hint: `Pass ${Flag.updateStreams} to apply the settings of the backup and keep its messages.`,
     });
   }
+  const refusal = (await findCreationRefusals({ signal: options.signal }, session, [stream])).get(stream);
+  if (refusal) throw refusal;
   const { config, changes } = plannedConfig(stored, options);
   if (dryRun) {
     return {

@@ -20,3 +20,7 @@ export function agentLogins({ accounts, site }: Connections, { asSite = site?.al
   const { signingKeys, credentialsCommand } = site;
   return { users, system, site: asSite ? { base, signingKeys, credentialsCommand } : undefined };
 }
+
+/** The system user of the configuration file, for `Logins.systemOnDemand`. */
+export const systemOnDemandOf = ({ site }: Pick<Connections, "site">): Logins["systemOnDemand"] =>
+  site && (() => resolveSite(site).system);

@@ -48,6 +48,13 @@ export function usersOf(command: Command): readonly GivenUser[] {
   return labelled(all);
 }
 
+/** The user of the system account, for `Logins.systemOnDemand`. Its context is not read until it is needed. */
+export function systemOnDemandOf(command: Command): Logins["systemOnDemand"] {
+  const flags = systemFlags(command);
+  if (!Object.values(flags).some(Boolean)) return undefined;
+  return () => resolveSystemSettings(flags, resolveConnectionSettings(connectionFlags(command))) as ConnectionSettings;
+}
+
 /** For each further user of {@link usersOf}, the flags that connect a command as that user alone. */
 export function wordsOfFurther(command: Command): readonly (readonly string[])[] {
   const { accountContext = [], accountCreds = [] } = accountFlags(command);

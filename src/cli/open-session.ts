@@ -6,13 +6,14 @@ import type { FailedAccount } from "../jetstream/accounts/in-each-account.ts";
 import { logIn, namingUser } from "../jetstream/accounts/log-in.ts";
 import type { Logins } from "../jetstream/accounts/logins.ts";
 import { OpenAccounts } from "../jetstream/accounts/open-accounts.ts";
+import { systemLoginOf, withSystemAccount } from "../jetstream/accounts/with-system-account.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
-import { loginsOf, printWarnings, usersOf, wordsOfFurther } from "./logins-of.ts";
+import { loginsOf, printWarnings, systemOnDemandOf, usersOf, wordsOfFurther } from "./logins-of.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { reportPending } from "./report-pending.ts";
@@ -21,10 +22,15 @@ import { reportPending } from "./report-pending.ts";
  * Connects as flags, environment and contexts say. Throws CONNECT_FAILED, AUTH_FAILED, CONTEXT_INVALID, USAGE,
  * CANCELLED.
  */
-export async function openSession(flags: ConnectionFlags, signal: AbortSignal): Promise<Session> {
+export async function openSession(
+  flags: ConnectionFlags,
+  signal: AbortSignal,
+  systemOnDemand?: Logins["systemOnDemand"],
+): Promise<Session> {
   const settings = resolveConnectionSettings(flags);
   printWarnings([settings]);
-  return await logIn({ signal }, { settings });
+  const login = systemLoginOf({ systemOnDemand });
+  return withSystemAccount(await logIn({ signal }, { settings }), login);
 }
 
 /** A flag is wrong, so the command ends instead of going on with the other users. */
@@ -64,12 +70,13 @@ export interface AccountSessions extends AsyncDisposable {
 /** A follower opens its accounts again whenever a connection has ended. */
 const homesOf = new WeakMap<Command, Map<string, string>>();
 
-/** {@link openAccounts} for a command that does not use the system account. */
+/** {@link openAccounts} for a command that does not list accounts through the system account. */
 export async function openAccountSessions(command: Command, signal: AbortSignal): Promise<AccountSessions> {
   const users = usersOf(command);
   const homes = homesOf.get(command) ?? new Map<string, string>();
   homesOf.set(command, homes);
-  const accounts = await openAccounts(command, signal, { users, homes });
+  const systemOnDemand = systemOnDemandOf(command);
+  const accounts = await openAccounts(command, signal, { users, homes, systemOnDemand });
   const words = new Map(wordsOfFurther(command).map((flags, index) => [users[index + 1]?.label, flags]));
   const further = accounts.sessions.filter(({ account }) => words.has(account));
   return {

@@ -1,4 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import type { Context } from "../system/context.ts";
 import { JetStreamApi, type JetStreamApiOptions } from "./jetstream-api.ts";
 import type { Wire } from "./wire/wire.ts";
 
@@ -11,6 +12,12 @@ export interface Session extends AsyncDisposable {
   readonly apiOptions: JetStreamApiOptions;
   /** Opens a connection for one snapshot or restore that does not reconnect. The caller closes it. */
   dedicate(): Promise<Wire>;
+  /** Set if a user of the system account is configured. The caller disposes of the result. Throws what `connect` throws. */
+  readonly borrowSystem?: ((context: Context) => Promise<BorrowedConnection>) | undefined;
+}
+
+export interface BorrowedConnection extends AsyncDisposable {
+  readonly connection: NatsConnection;
 }
 
 export interface SessionOptions extends JetStreamApiOptions {

@@ -6,6 +6,7 @@ import { stayWithSite } from "../backup/site/stay-with-site.ts";
 import { RelightError } from "../errors.ts";
 import { hintText } from "../hints/hint.ts";
 import { commandText } from "../hints/shell-command.ts";
+import { systemLoginOf, withSystemAccount } from "../jetstream/accounts/with-system-account.ts";
 import { openSettingsSession } from "../jetstream/connection/connect.ts";
 import {
   type ConnectionFlags,
@@ -49,6 +50,8 @@ export interface OpenOptions extends Unlock, StoreSettings {
 export type Moment = Date | string;
 
 export interface BackupOptions {
+  /** A user of the system account, to tell streams that failed to load from deleted ones. */
+  readonly system?: ConnectionFlags | undefined;
   /** Default: all streams of the account. */
   readonly streams?: readonly string[] | undefined;
   readonly exclude?: readonly string[] | undefined;
@@ -91,6 +94,8 @@ export interface ReadOptions {
 }
 
 export interface RestoreOptions extends ReadOptions {
+  /** A user of the system account. With it, a stream that failed to load is not overwritten: STREAM_NOT_LOADED. */
+  readonly system?: ConnectionFlags | undefined;
   /** Names such as "ORDERS" or "APP/ORDERS". Default: all streams. */
   readonly streams?: readonly string[] | undefined;
   /** A new name for the restored stream. Exactly one stream must be selected. */
@@ -137,7 +142,7 @@ export class BackupRepository {
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
     checkOptions("the options of backup", options, optionsOf.backup);
     if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
-    await using session = await connectTo(server, options.signal);
+    await using session = await connectTo(server, options);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
     const own = this.#repository.ofSite(site);
     const { snapshot, repack } = await backupToRepository(untilMoved(own), session, {
@@ -202,7 +207,7 @@ export class BackupRepository {
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
     checkOptions("the options of restore", options, optionsOf.restore);
     const { at = "latest", streams = [], as, signal, onWarning } = options;
-    await using session = await connectTo(server, signal);
+    await using session = await connectTo(server, options);
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };
     const { repository, route } = await chooseSites({ signal }, this.#repository, session, request);
     if (route?.newer) onWarning?.({ stream: "", text: newerText(route.from, route.newer) });
@@ -287,9 +292,14 @@ export async function openRepository(place: string, options: OpenOptions = {}): 
 /** The tool name that is recorded in snapshots. */
 const tool = "relight/repository";
 
-function connectTo(server: ConnectionFlags, signal: AbortSignal | undefined): Promise<Session> {
+async function connectTo(
+  server: ConnectionFlags,
+  { signal, system }: Pick<BackupOptions, "signal" | "system">,
+): Promise<Session> {
   checkOptions("the server's settings", server, serverSettings);
-  return openSettingsSession(resolveConnectionSettings(server), { signal });
+  if (system !== undefined) checkOptions("the system account's settings", system, serverSettings);
+  const login = systemLoginOf({ system: system && resolveConnectionSettings(system) });
+  return withSystemAccount(await openSettingsSession(resolveConnectionSettings(server), { signal }), login);
 }
 
 const momentOf = (at: Moment): { readonly snapshot: string; readonly at?: Date } =>

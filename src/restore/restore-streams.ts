@@ -5,6 +5,7 @@ import { ResourceStack } from "../system/resource-stack.ts";
 import { withStarts } from "./choose/choose-starts.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
+import { refuseNotLoaded } from "./create/refuse-not-loaded.ts";
 import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
 import { RestoreJob } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
@@ -62,7 +63,8 @@ export async function restoreWithoutWaiting(
   job.review = backups && new LossCheck(job, backups, target);
   const started = await withStarts(sources, target, { ...choices, signal: options.signal });
   opened.defer(async () => void (await Promise.all(started.map((source) => source.close()))));
-  const ground = { sources: await settleMqtt(job, { sources: started, pending, target }), pending, target };
+  const allowed = await refuseNotLoaded(job, { sources: started, pending, target });
+  const ground = { sources: await settleMqtt(job, { sources: allowed, pending, target }), pending, target };
 
   const works =
     choices.ifExists === "merge"

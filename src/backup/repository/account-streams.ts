@@ -1,4 +1,5 @@
 import { ignoring, type RelightError } from "../../errors.ts";
+import { failedToLoad, findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
@@ -12,6 +13,7 @@ import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retentio
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { noStreams } from "../account/no-streams.ts";
@@ -42,12 +44,14 @@ export interface FailedStream {
 export interface AccountStreams {
   /** The largest first. */
   readonly streams: readonly StreamInfo[];
-  /** Streams that do not answer. */
+  /** Streams that do not answer, and those that failed to load, selected or not. */
   readonly silent: readonly FailedStream[];
   /** All streams of the account, selected or not. */
   readonly present: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Last backups of streams that the account no longer has, and that are not excluded. */
   readonly vanished: readonly StreamEntry[];
+  /** The server has confirmed that none of `vanished` merely failed to load. */
+  readonly isLoadChecked?: boolean | undefined;
   /** Streams of the account whose subjects a restore has set aside, selected or not. */
   readonly blocked: readonly (Pick<StreamEntry, "account" | "stream"> & Pick<UnfinishedRestore, "run">)[];
 }
@@ -73,7 +77,7 @@ export function selectedLosses(
   return unreleasedLosses(entries, restores).filter((one) => names.has(one.account) && isSelected(one, selection));
 }
 
-interface ListContext {
+interface ListContext extends Context {
   readonly session: Session;
   readonly account: string;
   readonly repository: Pick<Repository, "readRecord">;
@@ -103,6 +107,15 @@ export async function accountStreams(
   const mayBeEmpty = areLost || allowEmpty || Boolean(shard?.index);
   if (streams.length + missing.length + others.length === 0 && !mayBeEmpty) throw await noStreams(session.api);
   const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
+  const absent = before.filter(
+    (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => isNamed(one, name)),
+  );
+  const notLoaded = await findLoadFailures(
+    context,
+    session,
+    absent.map(({ stream }) => stream),
+  );
+  for (const stream of notLoaded.streams) present.add(stream);
   const named = wanted?.map((name) =>
     streamMeant(
       name,
@@ -111,15 +124,16 @@ export async function accountStreams(
   );
   const isMeant = (stream: string): boolean =>
     isCovered({ account, stream }) && isSelected({ account, stream }, { streams: named, exclude, shard });
+  const failure = (stream: string, error: RelightError): FailedStream => ({ account, stream, status: "failed", error });
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
-    silent: missing.filter(isMeant).map((stream) => {
-      return { account, stream, status: "failed", error: silentStream(stream, offline[stream]) };
-    }),
+    silent: [
+      ...missing.filter(isMeant).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
+      ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad(stream))),
+    ],
     present: [...present].map((stream) => ({ account, stream })),
-    vanished: before.filter(
-      (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => isNamed(one, name)),
-    ),
+    vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),
+    isLoadChecked: notLoaded.isComplete,
     blocked: (await unfinishedRestores(session.api, streams))
       .flatMap(({ name, kind, run }) => (kind === "blocked" ? [{ account, stream: name, run }] : []))
       .filter((one) => isInShard(one, shard)),

@@ -15,6 +15,7 @@ import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
+import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
 import {
   type AccountStreams,
   type BackupSelection,
@@ -194,6 +195,12 @@ async function storeAndCommit(
     await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last)),
     { serverId: connection?.info?.server_id, now: now() },
   );
+  const unchecked = [...done.flatMap((one) => (one.isLoadChecked ? [] : one.vanished)), ...visited.vanished];
+  const maybeNotLoaded = await possibleLoadFailures(
+    repository,
+    unchecked.filter(({ vanishedAt }) => vanishedAt === null),
+    connection?.info?.server_id,
+  );
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const nowhere = missingStreams(
@@ -211,7 +218,15 @@ async function storeAndCommit(
   const { deletedCopies } = restores;
   for (const { account, stream, takenAt } of deletedCopies)
     await writeRelease(repository, { account, stream, until: takenAt });
-  const ofRest = { known: run.known, vanished, warnings, deletedCopies, failedAccounts, started: shared.started };
+  const ofRest = {
+    known: run.known,
+    vanished,
+    maybeNotLoaded,
+    warnings,
+    deletedCopies,
+    failedAccounts,
+    started: shared.started,
+  };
   const { repack, packs, results, known } = await repackInRun(shared, {
     accounts: ofRun,
     present,
@@ -267,6 +282,7 @@ function contentOf(run: {
   readonly results: readonly StreamInRun[];
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly vanished: readonly StreamEntry[];
+  readonly maybeNotLoaded: ReadonlySet<string>;
   readonly warnings: readonly Unexpected[];
   readonly deletedCopies: readonly StreamEntry[];
   readonly failedAccounts: readonly FailedAccount[];
@@ -279,12 +295,19 @@ function contentOf(run: {
   const unexpected: Unexpected[] = failedAccounts.map(({ account, error }) => {
     return { account, stream: "*", code: "failed", text: error.message };
   });
-  unexpected.push(...vanishedSince(vanished), ...run.warnings);
+  unexpected.push(...vanishedSince(vanished, run.maybeNotLoaded), ...run.warnings);
   for (const entry of vanished) entries.set(keyOf(entry), { ...entry, vanishedAt: entry.vanishedAt ?? started });
   for (const result of results) {
     const { account, stream } = result;
     if (result.status === "failed") {
-      unexpected.push({ account, stream, code: "failed", text: result.error.message });
+      const isNotLoaded = result.error.code === "STREAM_NOT_LOADED";
+      unexpected.push({
+        account,
+        stream,
+        code: "failed",
+        text: result.error.message,
+        ...(isNotLoaded && { isNotLoaded }),
+      });
       continue;
     }
     entries.set(keyOf(result.entry), result.entry);

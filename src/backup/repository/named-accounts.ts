@@ -5,11 +5,13 @@ import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { FailedAccount } from "../../jetstream/accounts/in-each-account.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
+import { loadFailureWarning } from "../loss/possible-load-failures.ts";
 import type { AccountStreams, BackupSelection, FailedStream } from "./account-streams.ts";
 
 export interface NamedSession {
@@ -96,11 +98,15 @@ export function missingStreams(
     });
 }
 
-/** Reports the streams that have vanished since the last backup. */
-export const vanishedSince = (vanished: readonly StreamEntry[]): readonly Unexpected[] =>
+/** Reports the streams that have vanished since the last backup. `maybeNotLoaded`: see `possibleLoadFailures`. */
+export const vanishedSince = (
+  vanished: readonly StreamEntry[],
+  maybeNotLoaded?: ReadonlySet<string>,
+): readonly Unexpected[] =>
   vanished
     .filter(({ vanishedAt, isRestart }) => vanishedAt === null && !isRestart)
     .map(({ account, stream }) => {
-      const text = "the stream is no longer in the account; its last backup is kept";
+      const warning = maybeNotLoaded?.has(keyOf({ account, stream })) ? `. ${loadFailureWarning}` : "";
+      const text = `the stream is no longer in the account; its last backup is kept${warning}`;
       return { account, stream, code: "vanished", text };
     });

@@ -10,6 +10,7 @@ import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { timestamp } from "../../system/timestamp.ts";
+import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
 import {
   type AccountStreams,
   accountStreams,
@@ -74,8 +75,17 @@ export async function planBackup(
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const visited = await ofRun.visit(known, options, async (one) => {
-    const { streams, silent, present, vanished } = await accountStreams({ ...one, repository }, known, options);
-    unexpected.push(...vanishedSince(await restores.reallyGone(vanished)));
+    const { streams, silent, present, vanished, isLoadChecked } = await accountStreams(
+      { ...one, repository },
+      known,
+      options,
+    );
+    const maybeNotLoaded = await possibleLoadFailures(
+      repository,
+      isLoadChecked ? [] : vanished,
+      connection?.info?.server_id,
+    );
+    unexpected.push(...vanishedSince(await restores.reallyGone(vanished), maybeNotLoaded));
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, atOnce, async (info) => {
       options.signal?.throwIfAborted();

@@ -6,7 +6,7 @@ import { confirmUpdate } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { configuredRepository } from "../options/configured-repository.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
+import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
@@ -43,7 +43,7 @@ export function registerAccountRestore(parent: Command): void {
         "  relight account restore ./config --update-streams --dry-run\n" +
         "\nExit codes: 0 all restored, 3 some failed, 1 all failed, 13 the backup is damaged, 14 server unreachable.\n",
     );
-  addConnectionOptions(command).action((path: string, flags: Flags) =>
+  addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) =>
     performCommand(command, {
       printsMoments: true,
       call: (context) => restore(context, path, flags),

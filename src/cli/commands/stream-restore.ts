@@ -6,7 +6,7 @@ import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { exitCodeOfRestore, restoreResultJson } from "../../results/restore-result-json.ts";
 import { engineOptions } from "../engine-options.ts";
 import { configuredRepository } from "../options/configured-repository.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
+import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
@@ -45,7 +45,7 @@ export function registerStreamRestore(parent: Command): void {
         "\nExit codes: 0 restored and verified, 1 failed or refused, 3 some of several streams failed, 13 the archive is\n" +
         "damaged, 14 server unreachable, 130 cancelled.\n",
     );
-  addConnectionOptions(command).action((path: string, flags: Flags) =>
+  addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) =>
     performCommand<readonly StreamRestoreResult[], AccountEvent>(command, {
       printsMoments: true,
       call: (context) => restore(context, path, flags),

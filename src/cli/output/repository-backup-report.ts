@@ -83,6 +83,7 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   const { isSite, nameOf, connections } = accounts;
   const { snapshot, results, failedAccounts, losses, postponed, blocked } = backup;
   const { id, addedBytes, unexpected } = snapshot;
+  printLoadFailureHint(results);
   printFailedAccounts(failedAccounts, isSite);
   printBackupWarnings(backup);
   printUnexpected(
@@ -145,6 +146,12 @@ function printBackupWarnings({ clockWarning, archiveWarning, repack }: Repositor
   for (const warning of repackWarnings(repack)) printWarning(`${warning}\n`);
 }
 
+function printLoadFailureHint(results: readonly (StreamInRun | BackupPlan["results"][number])[]): void {
+  const errors = results.flatMap((result) => (result.status === "failed" ? result.error : []));
+  const hint = errors.find(({ code }) => code === "STREAM_NOT_LOADED")?.hint;
+  if (hint) printText(`        ${suggest(hint)}\n`);
+}
+
 /** `withHints`: each hint is printed once, after all failures. */
 function printFailedAccounts(failed: BackupPlan["failedAccounts"], withHints: boolean): void {
   for (const { account, error } of failed) printText(`FAILED  ${account}: ${error.message}\n`);
@@ -188,6 +195,7 @@ async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections }
       printText(`new     ${nameOf(one)}: ${messages}\n`);
     }
   }
+  printLoadFailureHint(results);
   printFailedAccounts(failedAccounts, isSite);
   printUnexpected(unexpected, nameOf);
   printUnreleasedLosses(losses, await connections());

@@ -1,5 +1,5 @@
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
-import type { ExitCode, RelightError } from "../../errors.ts";
+import { type ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
@@ -13,7 +13,7 @@ import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
-import { countText } from "../../text/text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
@@ -120,8 +120,12 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
     printText(`  ${line}\n`);
 }
 
-function printListed({ streams, consumers }: ListedAccidents): void {
-  if (streams.length + consumers.length === 0) printText("No stream has lost anything that a backup has.\n");
+function printListed({ streams: listed, consumers }: ListedAccidents): void {
+  if (listed.length + consumers.length === 0) printText("No stream has lost anything that a backup has.\n");
+  const { notLoaded = [], streams = [] } = Object.groupBy(listed, ({ accidents }) =>
+    accidents[0]?.kind === "failed-to-load" ? "notLoaded" : "streams",
+  );
+  printNotLoaded(notLoaded);
   const shown = streams.length > fewMerges ? streams.slice(0, 3) : streams;
   for (const one of shown) {
     const { name, accidents } = one;
@@ -134,6 +138,13 @@ function printListed({ streams, consumers }: ListedAccidents): void {
   const more = countText(streams.length - shown.length, "more stream");
   const command = suggested`relight restore latest --if-exists merge`;
   printText(suggest(hintWith`${more} have lost data, which ${Flag.json} lists. For all of them:\n  ${command}\n`));
+}
+
+function printNotLoaded(streams: readonly StreamAccidents[]): void {
+  if (streams.length === 0) return;
+  const names = shortNameList(streams.map(({ name }) => name));
+  const { message, hint } = new RelightError("STREAM_NOT_LOADED", `Failed to load (not deleted): ${names}`);
+  printText(`${message}\n  ${hint}\n`);
 }
 
 /** The newest accidents come first, and a consumer that skips messages before them. */

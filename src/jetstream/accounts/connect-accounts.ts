@@ -6,6 +6,7 @@ import { GivenUsers } from "./given-users.ts";
 import { logIn, logInAsSystem } from "./log-in.ts";
 import type { Logins } from "./logins.ts";
 import type { SiteAccess } from "./site-access.ts";
+import { systemLoginOf, withSystemAccount } from "./with-system-account.ts";
 
 /** Connects to the system account, if there is a user of it. Throws what `connect` throws. */
 export async function connectAccounts(context: Context, logins: Logins): Promise<AccountAccess> {
@@ -42,9 +43,10 @@ export async function openNamedAccount(
     await using site = await connectSite(context, logins);
     return await site.open(identity, { ...context, ...needs });
   }
-  return await logIn(context, { settings: user.settings(), identity }).catch((error: unknown) => {
+  const session = await logIn(context, { settings: user.settings(), identity }).catch((error: unknown) => {
     if (!isRelightError(error, "NO_CREDENTIALS") || error.context.reached === undefined) throw error;
     const message = `the connection leads to account ${error.context.reached}, and not to ${identity}`;
     throw new RelightError("USAGE", message, { hint: error.hint });
   });
+  return withSystemAccount(session, systemLoginOf(logins));
 }

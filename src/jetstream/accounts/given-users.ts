@@ -9,8 +9,9 @@ import type { Session } from "../session.ts";
 import type { AccountAccess, AccountList } from "./account-access.ts";
 import { logIn } from "./log-in.ts";
 import type { Logins } from "./logins.ts";
+import { systemLoginOf, withSystemAccount } from "./with-system-account.ts";
 
-type Given = Pick<Logins, "users" | "told" | "homes">;
+type Given = Pick<Logins, "users" | "told" | "homes" | "system" | "systemOnDemand">;
 
 /** The accounts of the users that a person has named. A single user makes a list of one. */
 export class GivenUsers implements AccountAccess {
@@ -38,7 +39,7 @@ export class GivenUsers implements AccountAccess {
     const session = opening.use(await logIn(context, { settings, told }));
     await this.#requireHome(settings, landingOf(session.api.connection)?.account);
     opening.move();
-    return session;
+    return withSystemAccount(session, systemLoginOf(this.#logins, this.system));
   }
 
   /** Otherwise a follower or an agent would go on in another account, and say that all is well. */

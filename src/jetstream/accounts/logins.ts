@@ -6,6 +6,8 @@ export interface Logins {
   readonly users: readonly GivenUser[];
   /** The user of the system account. */
   readonly system?: ConnectionSettings | undefined;
+  /** Instead of `system`, for work that rarely needs that user and must not fail without it. */
+  readonly systemOnDemand?: (() => ConnectionSettings) | undefined;
   /** Set if the system account lists the accounts. Otherwise each user stands for one. */
   readonly site?: SiteWays | undefined;
   /** Servers that an earlier connection was told of. They are tried when none of the given ones can be reached. */

@@ -19,6 +19,7 @@ import { surveySite } from "./survey-site.ts";
 import type { SystemLink } from "./system-requests.ts";
 import { accountByJwt, accountSeenBySystem, requireSameServers } from "./system-witness.ts";
 import { type WayOptions, WaysIn } from "./ways-in.ts";
+import { withSystemAccount } from "./with-system-account.ts";
 
 export interface SiteAccessOptions extends WayOptions, Pick<Logins, "told"> {
   readonly system: ConnectionSettings;
@@ -101,7 +102,7 @@ export class SiteAccess implements AccountAccess {
         );
         await requireSameServers(this.link(signal), session.api.connection);
         opening.move();
-        return session;
+        return withSystemAccount(session, { settings: () => this.#options.system, shared: () => this.#system });
       } catch (error) {
         if (!isRelightError(error) || signal?.aborted) throw error;
         failure ??= explainRefusal(error, wanted, clockOf(this.#options).now());

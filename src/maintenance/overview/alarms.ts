@@ -5,6 +5,7 @@ import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
+import { loadAlarms } from "./load-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
 import { questionAlarm } from "./question-alarm.ts";
 import { replicaAlarms, withoutRepeats } from "./replica-alarms.ts";
@@ -45,11 +46,15 @@ export function alarmsOf(
   const shared = sharedAlarms(facts, overview, causeOf);
   const ofSite = siteAlarms(facts, overview);
   const unread = new Set(ofSite.flatMap(({ account }) => account ?? []));
+  const ofLoading = loadAlarms(facts, overview);
+  const notLoaded = new Set(ofLoading.map(({ account, stream }) => `${account}/${stream}`));
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const ofAccounts = targets.content.accounts.flatMap(({ label, name }) => {
     if (name !== null && unread.has(name)) return [];
     const known = byAccount.get(name) ?? [];
-    const streams = known.filter((one) => one.vanishedAt === null && !shared.streams.has(keyOf(one)));
+    const streams = known.filter(
+      (one) => one.vanishedAt === null && !shared.streams.has(keyOf(one)) && !notLoaded.has(keyOf(one)),
+    );
     // All that was backed up is gone, so nothing more can be lost.
     if (known.length > 0 && streams.length === 0) return [];
     const reason = facts.unexpected.findLast(({ account, stream }) => {
@@ -65,6 +70,7 @@ export function alarmsOf(
   const alarms = [
     ...shared.alarms,
     ...ofSite,
+    ...ofLoading,
     ...ofAccounts,
     ...neverBackedUp(facts, targets.content, now, causeOf)
       .filter(({ account, stream }) => !shared.streams.has(`${account}/${stream}`) && !unread.has(account ?? ""))

@@ -49,6 +49,8 @@ export interface Unexpected {
     | "failed"
     | "restarted";
   readonly text: string;
+  /** With the code `failed`: the server failed to load the stream, and still has its files. */
+  readonly isNotLoaded?: true | undefined;
 }
 
 /** Whether the server has lost data that the previous backup contains. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
+import { loadFailureWarning } from "../../backup/loss/possible-load-failures.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -14,8 +15,11 @@ type AccidentKind = "purged" | "deleted" | "created-anew" | "went-back";
 export interface Accident {
   readonly account: string;
   readonly stream: string;
-  /** `unfinished`: a merge was killed, and the stream may be blocked or missing. */
-  readonly kind: AccidentKind | "unfinished";
+  /**
+   * `unfinished`: a merge was killed, and the stream may be blocked or missing.
+   * `failed-to-load`: the server still has the stream's files, so an undo is refused.
+   */
+  readonly kind: AccidentKind | "unfinished" | "failed-to-load";
   /** The time of the last backup before it; RFC 3339. */
   readonly backup: string;
   /** How many messages that backup has. */
@@ -28,6 +32,8 @@ export interface Accident {
   readonly isPartlyRestored?: true | undefined;
   /** Workers may have finished the jobs. Nothing tells, because a consumer was deleted or created again. */
   readonly isUnclear?: true | undefined;
+  /** The stream disappeared across a server restart, and no health check has confirmed that it was deleted. */
+  readonly mayHaveFailedToLoad?: true | undefined;
 }
 
 /** The words that users and the JSON of an undo have for a loss. */
@@ -98,6 +104,7 @@ const happened: Readonly<Record<Accident["kind"], string>> = {
   deleted: "was deleted",
   "created-anew": "was deleted and created again",
   "went-back": "went back to an earlier state",
+  "failed-to-load": "failed to load",
   unfinished: "is in the middle of an undo or merge",
 };
 
@@ -110,9 +117,12 @@ export function accidentText({
   lowered,
   isPartlyRestored,
   isUnclear,
+  mayHaveFailedToLoad,
 }: Accident): string {
   const ofBackup = `its backup of ${timeText(backup)}`;
   if (kind === "unfinished") return `${stream} ${happened[kind]}`;
+  if (kind === "failed-to-load") return `${stream} ${happened[kind]}; its files are still on the server's disk`;
+  if (mayHaveFailedToLoad) return `${stream} disappeared after ${ofBackup}. ${loadFailureWarning}`;
   if (isPartlyRestored) return `${stream} was restored with only a part of ${ofBackup}`;
   if (lowered) return `${stream} lost messages to a lower ${nameList(lowered)} after ${ofBackup}`;
   if (isUnclear) return `${stream} lacks messages of ${ofBackup}, which workers may have finished`;

@@ -2,6 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { failedToLoad } from "../../jetstream/accounts/load-failures.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -34,6 +35,7 @@ export async function chooseConsumer(
   if (loss?.kind === "unfinished") return { undo: { name, former: [] } };
   const stream = session.api.account === undefined ? last.stream : keyOf(last);
   const former = all.filter((one) => one.name === name);
+  if (loss?.kind === "failed-to-load") throw failedToLoad(last.stream);
   if (loss && (loss.kind === "deleted" || (!at && former.length === 0))) {
     throw new RelightError("RESTORE_REFUSED", accidentText(loss), {
       context: { stream: last.stream },

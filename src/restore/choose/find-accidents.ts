@@ -1,4 +1,6 @@
+import { possibleLoadFailures } from "../../backup/loss/possible-load-failures.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
+import { findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
@@ -102,7 +104,12 @@ export class Accidents {
       return { streams, consumers: consumerAccidents(entry, former) };
     });
     const all = await Array.fromAsync(found);
-    return { streams: all.flatMap(({ streams }) => streams), consumers: all.flatMap(({ consumers }) => consumers) };
+    const absent = own.filter(({ stream }) => !infos.has(stream));
+    const accidents = await this.#withLoadFailures(
+      all.flatMap(({ streams }) => streams),
+      absent,
+    );
+    return { streams: accidents, consumers: all.flatMap(({ consumers }) => consumers) };
   }
 
   /**
@@ -113,7 +120,7 @@ export class Accidents {
     last: StreamEntry,
   ): Promise<{ readonly loss: FoundAccident | undefined; readonly former: readonly FormerConsumer[] }> {
     const info = await findLed(this.#search.session, last.stream);
-    const loss = (await this.#of(last, info)).find(changesSequences);
+    const loss = (await this.#withLoadFailures(await this.#of(last, info), info ? [] : [last])).find(changesSequences);
     const isReadable = info && loss?.kind !== "unfinished";
     const isContinued = !loss || loss.backup < last.takenAt;
     return { loss, former: isReadable ? await formerPositions(this.#search, last, info, isContinued) : [] };
@@ -125,7 +132,7 @@ export class Accidents {
    */
   async of(last: StreamEntry): Promise<readonly FoundAccident[]> {
     const info = await findLed(this.#search.session, last.stream);
-    const found = await this.#of(last, info);
+    const found = await this.#withLoadFailures(await this.#of(last, info), info ? [] : [last]);
     // The command in an alarm must undo that loss, and not a limit that may be meant.
     if (found.length > 0) return withLimit(found, await limitAccident(this.#search, last, info));
     const small =
@@ -189,6 +196,30 @@ export class Accidents {
   /** The streams for which {@link leftByRepair} may find something, as "ACCOUNT/STREAM". */
   get repaired(): ReadonlySet<string> {
     return new Set(this.#repaired.keys());
+  }
+
+  /** Corrects the deletions of streams that have, or may have, only failed to load. `absent`: their last backups. */
+  async #withLoadFailures(
+    accidents: readonly FoundAccident[],
+    absent: readonly StreamEntry[],
+  ): Promise<readonly FoundAccident[]> {
+    const { repository, session } = this.#search;
+    const { streams: failed, isComplete } = await findLoadFailures(
+      {},
+      session,
+      absent.map(({ stream }) => stream),
+    );
+    const doubtful = await possibleLoadFailures(
+      repository,
+      isComplete ? [] : absent,
+      session.api.connection.info?.server_id,
+    );
+    return accidents.map((found, index) => {
+      const isLatest = accidents[index - 1]?.stream !== found.stream;
+      if (!isLatest || found.kind !== "deleted") return found;
+      if (failed.has(found.stream)) return { ...found, kind: "failed-to-load" };
+      return doubtful.has(keyOf(found)) ? { ...found, mayHaveFailedToLoad: true } : found;
+    });
   }
 
   /** No backup reports the purge of a work queue or an interest stream. */

@@ -1,4 +1,4 @@
-import { agentLogins, userOf } from "../../agent/agent-logins.ts";
+import { agentLogins, systemOnDemandOf, userOf } from "../../agent/agent-logins.ts";
 import { accountSettings, siteWords } from "../../agent/agent-whereabouts.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
@@ -17,7 +17,9 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
     repositoryOptions: view.whereabouts(null).repository,
     openAccount: async (identity, signal) => {
       const found = accountSettings(settings, view.facts, identity);
-      const logins = site?.allAccounts ? agentLogins(settings) : found && { users: [userOf(found)] };
+      const logins = site?.allAccounts
+        ? agentLogins(settings)
+        : found && { users: [userOf(found)], systemOnDemand: systemOnDemandOf(settings) };
       if (logins) return await openNamedAccount({ signal }, logins, { identity, purpose: "restore" });
       throw new RelightError("USAGE", `the agent has no connection to account ${identity}`, {
         hint: "Name its context in the agent's configuration.",

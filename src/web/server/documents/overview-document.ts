@@ -5,6 +5,7 @@ import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
+import { isLoadAlarm } from "../../../maintenance/overview/load-alarms.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
 import { damagedLastBackups, isRepaired } from "../../../maintenance/overview/present-damage.ts";
@@ -81,6 +82,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .map((alarm): AlarmRow => ({ ...withCure(alarm), state: kinds[alarm.kind].state }));
   const faults = faultsOf(alarms, facts, overview);
   const unfinished = new Set(alarms.filter(isUnfinished).map(({ account, stream }) => `${account}/${stream}`));
+  const notLoaded = new Set(alarms.filter(isLoadAlarm).map(({ account, stream }) => `${account}/${stream}`));
   const losses = Map.groupBy(
     alarms.filter(({ kind }) => kind === "history"),
     ({ account, stream }) => `${account}/${stream}`,
@@ -107,7 +109,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     return {
       ...stream,
       state,
-      note,
+      note: notLoaded.has(key) ? "failed to load" : note,
       ...(accountName !== stream.account && { accountName }),
       bytes: histories.bytesOf(key),
       trend: trendOf(histories.pointsOf(key), times),

@@ -1,0 +1,83 @@
+import type { Msg } from "@nats-io/nats-core";
+import { isRelightError, RelightError } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
+import { connectedAs } from "../connected-as.ts";
+import type { JetStreamApi } from "../jetstream-api.ts";
+import type { Session } from "../session.ts";
+import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";
+import { accountSeenBySystem } from "./system-witness.ts";
+
+/**
+ * A standalone server skips a stream that it cannot load, for example with an empty meta.inf or a wrong encryption key.
+ * The JetStream API then answers "stream not found", as after a deletion, although the files are still on disk. Creating
+ * or restoring the stream overwrites them. Only the server's health check tells the two cases apart.
+ */
+export interface LoadFailures {
+  readonly streams: ReadonlySet<string>;
+  /** False if other streams may have failed to load too, for example because there is no system account. */
+  readonly isComplete: boolean;
+  /** Set if a system account is configured, but the health check failed. */
+  readonly error?: RelightError | undefined;
+}
+
+export interface HealthReport {
+  readonly status?: string;
+  /** nats-server 2.9 reports only its first error. */
+  readonly error?: string;
+  readonly errors?: readonly { readonly error?: string }[] | null;
+}
+
+/** Asks the health check which of these missing streams failed to load. Throws CANCELLED. */
+export async function findLoadFailures(
+  context: Context,
+  { api, borrowSystem }: Pick<Session, "api" | "borrowSystem">,
+  names: readonly string[],
+): Promise<LoadFailures> {
+  if (names.length === 0 || !borrowSystem) return { streams: new Set(), isComplete: names.length === 0 };
+  try {
+    await using borrowed = await borrowSystem(context);
+    const link = {
+      signal: context.signal,
+      clock: context.clock,
+      system: borrowed.connection,
+      timeoutMs: api.timeoutMs,
+    };
+    const account = (await connectedAs(api)).account ?? (await accountSeenBySystem(link, api.connection));
+    if (account === undefined) throw new RelightError("API_ERROR", "the server does not report the user's account");
+    const stream = names.length === 1 ? names[0] : undefined;
+    return parseLoadFailures(await requestHealth(link, api, { details: true, account, stream }), account, names);
+  } catch (error) {
+    if (!isRelightError(error) || error.code === "CANCELLED") throw error;
+    return { streams: new Set(), isComplete: false, error };
+  }
+}
+
+/** The health check has no error codes, and also names streams that are loaded but unhealthy. Pure. */
+export function parseLoadFailures(report: HealthReport, account: string, names: readonly string[]): LoadFailures {
+  const messages = new Set([report.error, ...(report.errors ?? []).map(({ error }) => error)]);
+  const hasFailed = (name: string): boolean =>
+    messages.has(`JetStream stream '${account} > ${name}' could not be recovered`);
+  return { streams: new Set(names.filter(hasFailed)), isComplete: report.error === undefined };
+}
+
+export function failedToLoad(stream: string): RelightError {
+  const message = `stream "${stream}" failed to load; its files are still on the server's disk`;
+  return new RelightError("STREAM_NOT_LOADED", message, { context: { stream } });
+}
+
+/** Asks the server that has the session's streams. In another domain, that is not the one that it is connected to. */
+async function requestHealth(link: SystemLink, api: JetStreamApi, request: object): Promise<HealthReport> {
+  const { info } = api.connection;
+  const connectedDomain: string | undefined = Reflect.get(info ?? {}, "domain");
+  const domain = /^\$JS\.([^.]+)\.API$/.exec(api.prefix)?.[1] ?? connectedDomain;
+  if (info?.jetstream && domain === connectedDomain) return await askOne(link, info.server_id, "HEALTHZ", request);
+
+  type Answer = { readonly server?: { readonly jetstream?: boolean; readonly domain?: string }; data?: HealthReport };
+  const findReport = (replies: readonly Msg[]): HealthReport | undefined =>
+    replies.map(answerIn<Answer>).find(({ server }) => server?.jetstream && server.domain === domain)?.data;
+  const waitMs = (replies: readonly Msg[]): number => (findReport(replies) ? 0 : link.timeoutMs);
+  const body = JSON.stringify({ ...request, domain });
+  const report = findReport(await gather(link, "$SYS.REQ.SERVER.PING.HEALTHZ", waitMs, body));
+  if (report) return report;
+  throw new RelightError("SITE_INCOMPLETE", "the stream's server does not answer the system account");
+}

@@ -1,0 +1,24 @@
+import { RelightError } from "../../errors.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { Alarm } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import type { RepositoryOverview } from "./overview.ts";
+
+const idPrefix = "failed-to-load ";
+
+export const isLoadAlarm = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith(idPrefix);
+
+/** An alarm for each stream that failed to load. It does not wait for the RPO, because the stream is down. Pure. */
+export function loadAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly Alarm[] {
+  const covered = new Map(streams.map((stream) => [keyOf(stream), stream]));
+  const alarms = new Map<string, Alarm>();
+  for (const { account, stream, isNotLoaded, at } of facts.unexpected) {
+    const key = keyOf({ account, stream });
+    const safeUntil = covered.get(key)?.safeUntil;
+    if (!isNotLoaded || safeUntil === undefined || safeUntil > at) continue;
+    const text = `${key} failed to load; its files are still on the server's disk`;
+    const { hint } = new RelightError("STREAM_NOT_LOADED", text);
+    alarms.set(key, { id: idPrefix + key, kind: "stream-not-backed-up", account, stream, text, hint, until: null });
+  }
+  return [...alarms.values()];
+}
