@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import { splitIdentity } from "../jetstream/accounts/site.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -38,7 +39,7 @@ export async function openAccountOf(
       hint: `Name those of one account, such as ${choices
         .slice(0, 2)
         .map((one) => shellCommand`${one}`)
-        .join(" or ")}`,
+        .join(" or ")}${command.name() === "restore" ? `, or add ${Flag.allAccounts}` : ""}`,
     });
   }
   await using site = await openSite(command, signal);

@@ -66,7 +66,7 @@ export function registerDrillRestore(parent: Command): void {
         "\nExit codes: 0 everything came back, 15 something did not, 12 wrong password or a write-only key, 10 no repository,\n" +
         "130 cancelled.\n",
     );
-  addSiteOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
+  addSiteOptions(command, "on-request").action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
     const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
     const printer = new RestoreDrillPrinter();
     await performCommand<Drilled, RestoreDrillEvent>(command, {

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { addConnectionOptions, connectionFlags, givenConnection } from "../options/connection-options.ts";
+import { addConnectionOptions, connectionFromVariables, typedConnection } from "../options/connection-options.ts";
 import { addFlags, flagOption } from "../options/flag-option.ts";
 import { fileForSetup } from "../options/own-configuration.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -54,9 +54,9 @@ export function registerSetup(parent: Command): void {
   command.action(({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
     const usualFile = fileForSetup();
     const named = command.optsWithGlobals<{ agentConfig?: string }>().agentConfig;
-    const given = givenConnection(command);
+    const typed = typedConnection(command);
+    const given = { ...connectionFromVariables(), ...typed };
     // The file cannot have both, so a context that was asked for comes before the shell's NATS_URL.
-    const typed = connectionFlags(command);
     const connection = typed.context && !typed.server ? { ...given, server: undefined } : given;
     const request = {
       file: named ? resolve(named) : usualFile,

@@ -125,33 +125,34 @@ function registerMove(parent: Command): void {
       "after",
       examples("site move prod -s nats://new-host:4222 -r /backups/nats", "site move prod --to prod-2"),
     );
-  addSiteOptions(addConnectionOptions(command)).action((site: string, { dryRun = false, ...flags }: Flags) =>
-    performCommand(command, {
-      validate: () => checkSiteFlags(command),
-      call: (context) => move(context, site, { ...flags, dryRun }),
-      renderer: {
-        text: ({ servers, replaced, setAside, stillAside }) => {
-          printText(`Site ${site} ${dryRun ? "would be" : "is now"} ${servers}.\n`);
-          if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} stay in the repository.\n`);
-          if (setAside > 0) {
-            printText(
-              `Set aside, as other servers made them: ${countText(setAside, "snapshot")} of ${site}. They stay listed, and restore by their ids.\n`,
-            );
-          }
-          if (stillAside) warnOnce(stillAsideText(site, stillAside));
-          if (!dryRun && (stillAside || replaced.length + setAside > 0))
-            printText(`Back up now: until then, \`latest\` of ${site} is not the last backup of these servers.\n`);
+  addSiteOptions(addConnectionOptions(command), "on-request").action(
+    (site: string, { dryRun = false, ...flags }: Flags) =>
+      performCommand(command, {
+        validate: () => checkSiteFlags(command),
+        call: (context) => move(context, site, { ...flags, dryRun }),
+        renderer: {
+          text: ({ servers, replaced, setAside, stillAside }) => {
+            printText(`Site ${site} ${dryRun ? "would be" : "is now"} ${servers}.\n`);
+            if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} stay in the repository.\n`);
+            if (setAside > 0) {
+              printText(
+                `Set aside, as other servers made them: ${countText(setAside, "snapshot")} of ${site}. They stay listed, and restore by their ids.\n`,
+              );
+            }
+            if (stillAside) warnOnce(stillAsideText(site, stillAside));
+            if (!dryRun && (stillAside || replaced.length + setAside > 0))
+              printText(`Back up now: until then, \`latest\` of ${site} is not the last backup of these servers.\n`);
+          },
+          json: ({ setAside, stillAside, ...moved }, exitCode) =>
+            printSummary("site move", exitCode, {
+              dry_run: dryRun,
+              site,
+              ...moved,
+              set_aside: setAside,
+              still_aside: stillAside,
+            }),
         },
-        json: ({ setAside, stillAside, ...moved }, exitCode) =>
-          printSummary("site move", exitCode, {
-            dry_run: dryRun,
-            site,
-            ...moved,
-            set_aside: setAside,
-            still_aside: stillAside,
-          }),
-      },
-    }),
+      }),
   );
 }
 

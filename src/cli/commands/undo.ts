@@ -95,7 +95,7 @@ export function registerUndo(parent: Command): void {
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
       "was left out, or is wrong with a consumer, a copy or the room, 11 another process changes the stream, 130 cancelled.\n",
   );
-  addSiteOptions(addConnectionOptions(command)).action((stream: string | undefined, flags: Flags) =>
+  addSiteOptions(addConnectionOptions(command), "undo").action((stream: string | undefined, flags: Flags) =>
     performCommand(command, {
       validate: () => checkFlags(stream, flags),
       call: (context) => undo(context, stream, flags),

@@ -24,7 +24,7 @@ interface Asked {
  * if there are several or none. Also throws what connecting and opening the repository throw.
  */
 export async function chooseAccount(command: Command, accounts: readonly AccountSettings[]): Promise<AccountSettings> {
-  const streams = [argumentOf(command, /^streams?$/) ?? []].flat();
+  const streams = streamArguments(command);
   const [only, second] = accounts;
   if (only && !second && !streams.some((name) => accountIn(name) !== undefined)) return only;
   if (streams.length === 0) throw undecided("the configuration has several accounts", accounts);
@@ -47,6 +47,14 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   throw new RelightError("USAGE", `the configuration connects to account ${reached}, and not to ${owner}`, {
     hint: `Name the connection that the streams are to be restored through, with ${Flag.context} or with ${Flag.server} and its credentials.`,
   });
+}
+
+const streamArguments = (command: Command): readonly string[] => [argumentOf(command, /^streams?$/) ?? []].flat();
+
+/** Whether the command has stream arguments, and each includes its account. */
+export function streamsNameAccount(command: Command): boolean {
+  const streams = streamArguments(command);
+  return streams.length > 0 && streams.every((name) => accountIn(name) !== undefined);
 }
 
 function argumentOf(command: Command, name: RegExp): string | readonly string[] | undefined {

@@ -1,129 +1,112 @@
-import { resolve } from "node:path";
 import type { Command } from "commander";
-import { withoutUsers } from "../../agent/configuration/accounts.ts";
+import type { AccountSettings } from "../../agent/configuration/accounts.ts";
 import type { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
 import { readConnections } from "../../agent/configuration/for-commands.ts";
-import type { Connections, SiteSettings } from "../../agent/configuration/site.ts";
+import type { Connections } from "../../agent/configuration/site.ts";
 import { loadContext, selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { commandPath } from "../command-path.ts";
-import { chooseAccount } from "./choose-account.ts";
-import { hasOption, setConfigured } from "./configured-options.ts";
-import { accountFlags, givenConnection, systemFlags } from "./connection-options.ts";
-import { siteFlags, usesSite } from "./site-options.ts";
+import { chooseAccount, streamsNameAccount } from "./choose-account.ts";
+import {
+  type ConfiguredConnections,
+  type ConnectionChoice,
+  type ConnectionRequest,
+  chooseConnection,
+  leadsToConfiguredServers,
+  userFlags,
+} from "./choose-connection.ts";
+import { hasOption, markConfigured, setConfigured } from "./configured-options.ts";
+import { accountFlags, connectionFromVariables, systemFlags, typedConnection } from "./connection-options.ts";
+import { accountScope, siteFlags } from "./site-options.ts";
 
-export interface ConfiguredConnection {
-  /** Of the file's accounts that the command uses. */
+export interface ConfiguredConnection extends Pick<ConnectionChoice, "isOwnServer" | "usesAllAccounts"> {
+  /** What the command takes from the configuration, for the operator. */
   readonly labels: readonly string[];
-  /** No flag or variable leads to another server than the file does. */
-  readonly isOwnServer: boolean;
-  /** The command uses all accounts of the file. */
-  readonly isWhole: boolean;
 }
 
-const credentials = ["user", "token", "creds", "nkey", "jwt"] as const;
-
 /**
- * The file stands in for the selected context of the nats CLI: flags and variables replace its settings one by one,
- * and another context replaces them all. Returns undefined if it takes nothing.
+ * Reads the inputs of {@link chooseConnection}, and stores its result in the command's options. Returns undefined if the
+ * configuration does not apply. Throws CONFIGURATION_INVALID, and what `chooseAccount` throws.
  */
 export async function takeConnection(
   command: Command,
   file: () => Promise<ConfigurationText>,
 ): Promise<ConfiguredConnection | undefined> {
-  const given = givenConnection(command);
-  if (given.context === false) return undefined;
   let connections: Connections;
   try {
     connections = readConnections(await file());
   } catch (error) {
-    // A file that is lost or broken must not keep anybody from a server that they name.
-    if (given.server || given.context) return undefined;
+    if (namesServer(command)) return undefined;
     throw error;
   }
-  const { site } = connections;
-  const all = [...connections.accounts];
-  const ofSite = site?.allAccounts ? takeSite(command, given, { accounts: all, site }) : undefined;
-  if (ofSite) return ofSite;
-  // Without a user of its own, the file still names the servers.
-  if (all.length === 0 && site?.connection) all.push({ label: "server", connection: site.connection });
-  const picked = all.find(({ connection }) =>
-    (["context", "creds"] as const).some((name) => isSame(name, given, connection)),
-  );
-  const [first = picked] = picked ? [picked] : all;
-  if (first === undefined || (given.context && !isSame("context", given, first.connection))) return undefined;
-  const differs = (name: keyof ConnectionFlags): boolean => !!given[name] && !isSame(name, given, first.connection);
-  const isOwnServer = !differs("server");
-  const isOwnUser = !credentials.some(differs) && (isOwnServer || !given.server?.includes("@"));
-  const open = (picked || !isOwnUser ? [first] : all).map(({ label, connection }) => {
-    const settings = Object.entries(isOwnUser ? connection : withoutCredentials(connection));
-    return { label, connection: Object.fromEntries(settings.filter(([name]) => !(name in given))) as ConnectionFlags };
-  });
-
-  const isInOneAccount = ["restore", "undo"].includes(commandPath(command)) && !usesSite(command);
-  const takesAll = hasOption(command, "accountContext") && !isInOneAccount;
-  // Further contexts would lead to the file's servers, whatever --server says.
-  const several = open.filter(({ connection }, index) => index === 0 || isOwnServer || !connection.context);
-  const isNamed = picked !== undefined || !isOwnUser || (!isOwnServer && open.length === 1);
-  const used = takesAll || isNamed ? several : [await chooseAccount(command, open)];
-  const [ordinary, ...further] = used.map(({ connection }) => connection);
-  setConfigured(command, ordinary ?? {});
-  // Suggested commands repeat what counts as typed, and need it to tell the accounts apart.
-  for (const name of all.length > 1 ? (["context", "creds"] as const) : []) {
-    if (ordinary?.[name]) command.setOptionValueWithSource(name, ordinary[name], "implied");
-  }
-  const { accountContext = [], accountCreds = [] } = accountFlags(command);
-  for (const [option, typed, name] of [
-    ["accountContext", accountContext, "context"],
-    ["accountCreds", accountCreds, "creds"],
-  ] as const) {
-    const named = further.flatMap((connection) => connection[name] || []);
-    if (named.length > 0) command.setOptionValue(option, [...new Set([...named, ...typed])]);
-  }
-  if (isOwnServer && hasOption(command, "systemContext") && !Object.values(systemFlags(command)).some(Boolean)) {
-    setConfigured(command, { systemContext: site?.systemContext, systemCreds: site?.systemCreds });
-  }
-  const labels = isOwnServer ? used.map(({ label }) => label) : isOwnUser ? ["credentials"] : [];
-  return { labels: given.context ? [] : labels, isOwnServer, isWhole: isOwnUser && used.length === all.length };
+  const request = connectionRequest(command);
+  const choice = chooseConnection(request, withContextUrls(connections, request));
+  if (choice === undefined) return undefined;
+  const accounts = choice.selectsByStream ? [await chooseAccount(command, choice.accounts)] : choice.accounts;
+  applyChoice(command, choice, accounts);
+  const { label, isOwnServer, usesAllAccounts } = choice;
+  const labels = label === "accounts" ? accounts.map((account) => account.label) : [label ?? []].flat();
+  return { labels, isOwnServer, usesAllAccounts };
 }
 
-/**
- * Gives a command the system account and all ways into the others. Returns undefined if it has no use for them, or if
- * somebody has named a user or a context.
- */
-function takeSite(
+/** Whether flags or variables say where to connect. A missing or invalid configuration must not block such a command. */
+export function namesServer(command: Command): boolean {
+  const { server, context } = { ...connectionFromVariables(), ...typedConnection(command) };
+  return server !== undefined || context !== undefined;
+}
+
+/** See {@link leadsToConfiguredServers}. */
+export function meansServersOf(command: Command, connections: Connections): boolean {
+  const request = connectionRequest(command);
+  return leadsToConfiguredServers(request, withContextUrls(connections, request), selectedContext(process.env));
+}
+
+function connectionRequest(command: Command): ConnectionRequest {
+  return {
+    scope: accountScope(command),
+    acceptsFurtherAccounts: hasOption(command, "accountContext"),
+    acceptsSystemAccount: hasOption(command, "systemContext"),
+    flags: typedConnection(command),
+    variables: connectionFromVariables(),
+    systemFlags: systemFlags(command),
+    siteFlags: siteFlags(command),
+    streamsNameAccount: streamsNameAccount(command),
+    directory: process.cwd(),
+  };
+}
+
+function withContextUrls(connections: Connections, request: ConnectionRequest): ConfiguredConnections {
+  const contexts = [
+    ...connections.accounts.map(({ connection }) => connection.context),
+    connections.site?.connection?.context,
+    request.systemFlags.systemContext,
+  ];
+  const contextUrls = new Map<string, string>();
+  for (const context of new Set(contexts)) {
+    const url = context && urlOf({ context });
+    if (context && url) contextUrls.set(context, url);
+  }
+  return { ...connections, contextUrls };
+}
+
+function applyChoice(
   command: Command,
-  given: ConnectionFlags,
-  { accounts, site }: Connections & { readonly site: SiteSettings },
-): ConfiguredConnection | undefined {
-  const { connection: first = {}, systemContext, systemCreds, signingKeys, credentialsCommand } = site;
-  const differs = (name: keyof ConnectionFlags): boolean => !!given[name] && !isSame(name, given, first);
-  const namesUser =
-    credentials.some(differs) || differs("context") || (differs("server") && given.server?.includes("@"));
-  if (!hasOption(command, "signingKeys") || (namesUser && !usesSite(command))) return undefined;
-  const isOwnServer = !differs("server") && !differs("context");
-  // A context leads to the file's servers, whatever --server says.
-  if (!isOwnServer && systemContext !== undefined && !Object.values(systemFlags(command)).some(Boolean))
-    return undefined;
-  const own = Object.entries(namesUser ? withoutCredentials(first) : first).filter(([name]) => !(name in given));
-  if (!differs("context")) setConfigured(command, Object.fromEntries(own));
-  if (!Object.values(systemFlags(command)).some(Boolean)) setConfigured(command, { systemContext, systemCreds });
-  const further = accounts.slice(1).map(({ connection }) => connection);
-  const contexts = further.flatMap(({ context }) => (isOwnServer && context) || []);
-  const files = further.flatMap(({ creds }) => creds ?? []);
-  setConfigured(command, {
-    signingKeys,
-    credentialsCommand,
-    accountContext: contexts.length > 0 ? contexts : undefined,
-    accountCreds: files.length > 0 ? files : undefined,
-  });
-  // What changes a whole site has to be asked for.
-  if (/^(?:backup|check|verify|web|cluster .*|server .*)$/.test(commandPath(command)))
-    setConfigured(command, { allAccounts: true });
-  return { labels: [isOwnServer ? "all accounts" : "credentials"], isOwnServer, isWhole: true };
+  choice: ConnectionChoice,
+  [primary, ...further]: readonly AccountSettings[],
+): void {
+  const connection = primary?.connection ?? {};
+  setConfigured(command, { ...connection, ...choice.siteOptions, ...choice.otherUsers });
+  markConfigured(command, choice.redundantFlags);
+  // Suggested commands repeat every option whose source is not the configuration.
+  for (const key of ["context", "creds"] as const) {
+    if (choice.suggestsUser && connection[key]) command.setOptionValueWithSource(key, connection[key], "implied");
+  }
+  const [configured, typed] = [userFlags(further), accountFlags(command)];
+  for (const key of ["accountContext", "accountCreds"] as const) {
+    if (configured[key]) command.setOptionValue(key, [...new Set([...configured[key], ...(typed[key] ?? [])])]);
+  }
 }
 
-/** A drill of the whole site connects to no server of the file, but proves its keys. */
+/** A drill of the whole site connects to no configured server, but tests the configured keys. */
 export function takeDrillKeys(command: Command, file: ConfigurationText): void {
   const { allAccounts: _, ...typed } = { ...siteFlags(command), ...systemFlags(command) };
   if (Object.values(typed).some(Boolean)) return;
@@ -134,18 +117,6 @@ export function takeDrillKeys(command: Command, file: ConfigurationText): void {
   setConfigured(command, { systemContext, systemCreds, signingKeys, credentialsCommand });
 }
 
-/** Whether flags, variables, the selected context and that of the system account name no other servers than the file does. */
-export function meansServersOf(command: Command, { accounts, site }: Connections): boolean {
-  const given = givenConnection(command);
-  const meant = { ...given, context: given.context ?? (given.server ? undefined : selectedContext(process.env)) };
-  const isOfFile = (connection: ConnectionFlags): boolean =>
-    (["server", "context"] as const).every((name) => !meant[name] || isSame(name, meant, connection));
-  const connections = [...accounts.map(({ connection }) => connection), site?.connection ?? {}];
-  const { systemContext: context } = systemFlags(command);
-  const systemUrl = context === site?.systemContext ? undefined : urlOf({ context });
-  return connections.some((one) => isOfFile(one) && (systemUrl === undefined || systemUrl === urlOf(one)));
-}
-
 /** Undefined also for a context that cannot be read, which fails later with its reason. */
 export function urlOf({ server, context }: ConnectionFlags): string | undefined {
   try {
@@ -154,22 +125,3 @@ export function urlOf({ server, context }: ConnectionFlags): string | undefined 
     return undefined;
   }
 }
-
-/** A variable that the file itself refers to replaces nothing, and neither does the address that its context has. */
-function isSame(name: keyof ConnectionFlags, given: ConnectionFlags, configured: ConnectionFlags): boolean {
-  const [one, other] = [given[name], name === "server" ? urlOf(configured) : configured[name]];
-  return typeof one === "string" && (one === other || resolve(one) === other);
-}
-
-const withoutCredentials = ({
-  server,
-  user,
-  password,
-  token,
-  creds,
-  nkey,
-  ...rest
-}: ConnectionFlags): ConnectionFlags => ({
-  ...rest,
-  server: server && withoutUsers(server),
-});

@@ -11,6 +11,14 @@ export function setConfigured(command: Command, values: object): void {
   }
 }
 
+/** Treats typed options as configured, so that suggested commands omit them. */
+export function markConfigured(command: Command, names: readonly string[]): void {
+  const values = command.optsWithGlobals();
+  for (const name of names) {
+    if (values[name] !== undefined) command.setOptionValueWithSource(name, values[name], "config");
+  }
+}
+
 export const isConfigured = (command: Command, name: string): boolean =>
   command.getOptionValueSource(name) === "config";
 

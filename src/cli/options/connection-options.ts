@@ -67,12 +67,17 @@ export function connectionFlags(command: Command): ConnectionFlags {
   return Object.fromEntries(names.map((name) => [name, options[name]]));
 }
 
-/** What flags and variables set. */
-export function givenConnection(command: Command): ConnectionFlags {
-  const variables = connectionVariables.map(({ name, variable }) => [name.slice(2), process.env[variable]] as const);
-  const entries = [...variables, ...Object.entries(connectionFlags(command))];
-  return Object.fromEntries(entries.filter(([, value]) => value !== undefined && value !== ""));
+/** The connection flags on the command line, without those that the configuration has filled in. */
+export function typedConnection(command: Command): ConnectionFlags {
+  const isTyped = (name: string): boolean => command.getOptionValueSourceWithGlobals(name) === "cli";
+  return withoutEmpty(Object.entries(connectionFlags(command)).filter(([name]) => isTyped(name)));
 }
+
+export const connectionFromVariables = (): ConnectionFlags =>
+  withoutEmpty(connectionVariables.map(({ name, variable }) => [name.slice(2), process.env[variable]]));
+
+const withoutEmpty = (entries: readonly (readonly [string, unknown])[]): ConnectionFlags =>
+  Object.fromEntries(entries.filter(([, value]) => value !== undefined && value !== ""));
 
 /** Adds the flags of the ledger. `required`: the command cannot work without one. */
 export function addLedgerOptions(command: Command, { required = false } = {}): Command {

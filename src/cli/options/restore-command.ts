@@ -49,7 +49,11 @@ export function restoreCommand(
 ): (from: RestoredFrom, ifExists: string, allFlags: boolean) => string {
   const hidden = hiddenOptions(typed, environment);
   const isConnection = ({ option }: TypedOption): boolean => option.helpGroupHeading === connectionHeading;
-  const connection = [...typed.filter(isConnection), ...fromEnvironment(command, typed, hidden, environment)];
+  // The configured user is only one of several, and as a flag it would redirect the restore to its own account.
+  const isAccountFromStream = isConfigured(command, "viaSystemAccount");
+  const connection = isAccountFromStream
+    ? [...typed.filter(isConnection), ...configurationFile(command, typed, environment)]
+    : [...typed.filter(isConnection), ...fromEnvironment(command, typed, hidden, environment)];
   return (from, ifExists, allFlags) => {
     const isSnapshot = typeof from !== "string";
     const others = typed.filter(
@@ -62,6 +66,9 @@ export function restoreCommand(
     const repository = repeated || isSnapshot ? repositoryOf(command, typed, environment) : [];
     const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
     const words = repeated ? ["restore", ...repeated.map(fixedTime)] : restoreWords(from, usesSite(command));
+    // The restore of a directory cannot open an account by name.
+    if (usesSite(command) && !repeated && !isSnapshot)
+      return shellCommand`relight ${words} --if-exists ${ifExists} --context ${"<context of its account>"}`;
     return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
   };
 }
@@ -101,6 +108,17 @@ function fromEnvironment(
   if (!given.has("context") && !isConfigured(command, "context")) add(Flag.context, selectedContext(environment));
   if (!given.has("context")) add(Flag.server, "nats://127.0.0.1:4222");
   return found;
+}
+
+/** The configuration file of the environment, unless one was typed. */
+function configurationFile(
+  command: Command,
+  typed: readonly TypedOption[],
+  { RELIGHT_CONFIG: value }: Environment,
+): readonly TypedOption[] {
+  const option = command.options.find(({ long }) => long === Flag.agentConfig);
+  if (!option || !value || typed.some((one) => one.option.long === option.long)) return [];
+  return [{ option, value }];
 }
 
 /** The repository of the environment or the agent's file, unless one was typed. */

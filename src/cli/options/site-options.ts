@@ -11,8 +11,22 @@ export interface SiteFlags {
   readonly credentialsCommand?: string | undefined;
 }
 
+/**
+ * What a command does if the configuration has `all accounts: true`.
+ *
+ * - `all-accounts`: it works on every account.
+ * - `restore`, `undo`: it opens the one account that its streams belong to.
+ * - `on-request`: it works on every account only with `--all-accounts`.
+ */
+export type AccountScope = "all-accounts" | "restore" | "undo" | "on-request";
+
+const scopes = new WeakMap<Command, AccountScope>();
+
+export const accountScope = (command: Command): AccountScope | undefined => scopes.get(command);
+
 /** Adds `--all-accounts` and the ways into accounts. Also adds the flags of the system account and of further ones. */
-export function addSiteOptions(command: Command): Command {
+export function addSiteOptions(command: Command, scope: AccountScope = "all-accounts"): Command {
+  scopes.set(command, scope);
   if (!hasOption(command, "accountContext")) addAccountOptions(command);
   addFlags(command, ["allAccounts", "signingKeys", "credentialsCommand"], "All accounts:");
   return hasOption(command, "systemCreds") ? command : addSystemOptions(command);
@@ -21,7 +35,7 @@ export function addSiteOptions(command: Command): Command {
 /** For a command that asks no server: it takes the flags, and passes them on to the commands that it suggests. */
 export function passSiteOptions(command: Command): Command {
   const own = command.options.length;
-  for (const option of addSiteOptions(command).options.slice(own)) option.hideHelp();
+  for (const option of addSiteOptions(command, "on-request").options.slice(own)) option.hideHelp();
   return command;
 }
 
@@ -31,7 +45,8 @@ export function siteFlags(command: Command): SiteFlags {
 }
 
 /** Whether accounts are opened through the system account. One stream needs no `--all-accounts` for that. */
-export const usesSite = (command: Command): boolean => Object.values(siteFlags(command)).some(Boolean);
+export const usesSite = (command: Command): boolean =>
+  command.getOptionValue("viaSystemAccount") === true || Object.values(siteFlags(command)).some(Boolean);
 
 /** Throws USAGE if the system account is missing. `isWhole`: the command has no use for these flags in one account. */
 export function checkSiteFlags(command: Command, { isWhole = false } = {}): void {

@@ -13,7 +13,7 @@ export interface SiteRestoreFlags {
 
 /** Adds the ways into all accounts, and the flags that only their restore has. */
 export function addSiteRestoreOptions(command: Command): Command {
-  return addFlags(addSiteOptions(command), ["mapAccount", "whatFits"], "All accounts:");
+  return addFlags(addSiteOptions(command, "restore"), ["mapAccount", "whatFits"], "All accounts:");
 }
 
 /** These change what a stream holds or is called, so its copies would no longer fit it. */

@@ -14,10 +14,12 @@ import {
 import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { ignoring, isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
+import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
-import { meansServersOf, takeConnection, takeDrillKeys } from "./configured-connection.ts";
+import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
+import { systemFlags } from "./connection-options.ts";
 import { systemConfiguration } from "./own-configuration.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
@@ -37,7 +39,7 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
     return (await loading).withoutFaults();
   };
 
-  const isForCluster = /^(?:cluster|server) /.test(name);
+  const isForCluster = isClusterCommand(command);
   const opens = hasOption(command, "repository");
   const named = flags.repository || (isForCluster ? undefined : process.env.RELIGHT_REPOSITORY) || undefined;
   const isOwnRepository =
@@ -59,7 +61,7 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
         if (name !== "cluster status") throw error;
       });
     }
-    if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.isWhole);
+    if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.usesAllAccounts);
     if (/^(?:stream|account) restore$/.test(name) && !process.env.RELIGHT_REPOSITORY) {
       // A restore from a directory only records itself there, and must not fail for that.
       await takeRepository(command, file, undefined).catch(() => {});
@@ -75,14 +77,30 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
  * other. A command for clusters stays with the context that a person has selected, unless the file has the same one.
  */
 export async function meansOwnFile(command: Command, path: string): Promise<boolean> {
-  if (/^(?:cluster|server) /.test(commandPath(command))) {
-    const connections = await ConfigurationText.load(path).then(readConnections).catch(ignoring());
-    if (!connections || !meansServersOf(command, connections)) return false;
-  } else if (!hasOption(command, "repository")) return false;
+  const applies = isClusterCommand(command) ? await isFileOfServers(command, path) : hasOption(command, "repository");
+  if (!applies) return false;
   const named = command.getOptionValue("repository") || process.env.RELIGHT_REPOSITORY;
   if (!named) return true;
   const own = await ConfigurationText.load(path).then(readRepository).catch(ignoring());
   return own !== undefined && placeOf(own.repository) === placeOf(named);
+}
+
+const isClusterCommand = (command: Command): boolean => ["cluster", "server"].includes(command.parent?.name() ?? "");
+
+/** Throws CONFIGURATION_INVALID unless something else names the servers: the default port may be another cluster. */
+async function isFileOfServers(command: Command, path: string): Promise<boolean> {
+  const isNamed = namesServer(command) || systemFlags(command).systemContext !== undefined;
+  let isParsed = false;
+  try {
+    const file = await ConfigurationText.load(path);
+    isParsed = true;
+    return meansServersOf(command, readConnections(file));
+  } catch (error) {
+    // A valid file may refer to variables that only the agent has.
+    const usesSelectedContext = isParsed && selectedContext(process.env) !== undefined;
+    if (isRelightError(error) && (isNamed || usesSelectedContext)) return false;
+    throw error;
+  }
 }
 
 /**

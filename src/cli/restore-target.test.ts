@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { jsRequest } from "../../test/support/js-request.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { pasteIntoShell, type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
+import type { Session } from "../jetstream/session.ts";
+
+type Tenant = "shop" | "bank";
+
+describe("a configuration with all accounts and one context for each", () => {
+  const home = mkdtempSync(join(tmpdir(), "relight-tenants-"));
+  const configuration = join(home, "relight", "relight.yaml");
+  const resources = new AsyncDisposableStack();
+  const sessions = {} as Record<Tenant, Session>;
+
+  const relight = (line: string): Promise<RelightRun> => runRelight(home, line.split(" "));
+  async function succeed(line: string): Promise<RelightRun> {
+    const run = await relight(line);
+    assert.equal(run.code, 0, run.stdout + run.stderr);
+    return run;
+  }
+
+  async function payloads(tenant: Tenant, stream: string): Promise<string[]> {
+    const { api } = sessions[tenant];
+    const { first_seq: first, messages } = (await api.streamInfo(stream)).state;
+    return await Array.fromAsync({ length: messages }, async (_, index) => {
+      type Stored = { message: { data: string } };
+      const { message } = await jsRequest<Stored>(api.connection, `STREAM.MSG.GET.${stream}`, { seq: first + index });
+      return atob(message.data);
+    });
+  }
+
+  before(async () => {
+    const user = (name: string): string => `users: [{user: ${name}, password: secret}]`;
+    const config = `system_account: SYS, accounts {
+      SHOP {jetstream: on, ${user("shop")}}, BANK {jetstream: on, ${user("bank")}}, SYS {${user("sys")}}}`;
+    const { url } = resources.use(await LocalServer.start({ version: "2.15", config }));
+    const contexts = join(home, "nats", "context");
+    mkdirSync(contexts, { recursive: true });
+    for (const name of ["shop", "bank", "sys"])
+      writeFileSync(join(contexts, `${name}.json`), JSON.stringify({ url, user: name, password: "secret" }));
+    for (const tenant of ["shop", "bank"] as const) {
+      sessions[tenant] = resources.use(await openTestSession(url.replace("//", `//${tenant}:secret@`)));
+      const { connection } = sessions[tenant].api;
+      for (const name of ["PURGED", "REPLACED", "GUARDED"]) {
+        await createStream(connection, { name, subjects: [name] });
+        await publishAll(connection, [{ subject: name, payload: tenant }]);
+      }
+    }
+    mkdirSync(join(home, "relight"));
+    writeFileSync(
+      configuration,
+      "context: [shop, bank]\nsystem context: sys\nall accounts: true\nrepository: backups\n",
+    );
+    await succeed("init --no-encryption");
+    await succeed("backup");
+  });
+  after(async () => {
+    await resources.disposeAsync();
+    rmSync(home, { recursive: true });
+  });
+
+  it("undoes a purge in the stream's own account, with the command that the backup prints", async () => {
+    await purgeStream(sessions.bank.api.connection, "PURGED");
+    const backup = await relight("backup --context shop");
+    const [, printed] = /^ +relight (undo .*)$/m.exec(backup.stdout + backup.stderr) ?? [];
+    assert.equal(printed, "undo BANK/PURGED", backup.stdout + backup.stderr);
+    await succeed(`${printed} --yes`);
+    assert.deepEqual([await payloads("bank", "PURGED"), await payloads("shop", "PURGED")], [["bank"], ["shop"]]);
+  });
+
+  it("replaces the stream of the named account", async () => {
+    await publishAll(sessions.bank.api.connection, [{ subject: "REPLACED", payload: "unwanted" }]);
+    await succeed("restore latest BANK/REPLACED --if-exists replace");
+    assert.deepEqual([await payloads("bank", "REPLACED"), await payloads("shop", "REPLACED")], [["bank"], ["shop"]]);
+  });
+
+  it("does not choose between accounts that have a stream of the same name", async () => {
+    const run = await relight("restore latest GUARDED --if-exists replace --json");
+    assert.equal(run.code, 2);
+    assert.match(JSON.stringify(summaryOf(run)), /(BANK|SHOP)\/GUARDED or (BANK|SHOP)\/GUARDED/);
+  });
+
+  it("restores into another account if --context names it", async () => {
+    await succeed("restore latest BANK/GUARDED --as COPY --context shop");
+    assert.deepEqual(await payloads("shop", "COPY"), ["bank"]);
+    assert.equal(await sessions.bank.api.findStream("COPY"), undefined);
+  });
+
+  it("undoes in the named account although the shell has exported another context", async () => {
+    await purgeStream(sessions.bank.api.connection, "GUARDED");
+    const run = await pasteIntoShell(home, "relight undo BANK/GUARDED --yes", { NATS_CONTEXT: "shop" });
+    assert.equal(run.code, 0, run.stderr);
+    assert.deepEqual([await payloads("bank", "GUARDED"), await payloads("shop", "GUARDED")], [["bank"], ["shop"]]);
+  });
+});
+
+it("an invalid configuration fails a cluster command, unless a flag names the server", async (t) => {
+  const home = mkdtempSync(join(tmpdir(), "relight-invalid-"));
+  t.after(() => rmSync(home, { recursive: true }));
+  mkdirSync(join(home, "relight"), { recursive: true });
+  writeFileSync(join(home, "relight", "relight.yaml"), "context: [prod\n");
+  const codeOf = async (...flags: string[]): Promise<string> =>
+    (summaryOf(await runRelight(home, ["cluster", "status", "--json", ...flags])).error as { code: string }).code;
+  assert.equal(await codeOf(), "CONFIGURATION_INVALID");
+  const [unused] = await freePorts(1);
+  assert.equal(await codeOf("--server", `nats://127.0.0.1:${unused}`), "CONNECT_FAILED");
+});
