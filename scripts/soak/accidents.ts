@@ -3,6 +3,10 @@
 // Plays random accidents while publishers and consumers run, and undoes them. In half of them the command is killed and
 // run again. A failed round prints what happened, and the command that repeats it. The last line is "N of N accidents
 // were undone".
+//
+// npm run soak -- accidents --installation all|single,accounts,operator,leaves,regions [--server-version 2.15,2.10]
+// [--accident purge,deletion,key,consumer,replacement,disk] [--via cli,web] [--parallel 6] [--verbose]
+// Plays each accident in each kind of installation, next to decoy streams of the same name, and prints a table.
 
 import { parseArgs } from "node:util";
 import { type Excuse, excuseReasons } from "../../test/support/accidents/judge-round.ts";
@@ -11,6 +15,7 @@ import type { PlayedRound } from "../../test/support/accidents/play-round.ts";
 import { playRounds, tellRound } from "../../test/support/accidents/play-rounds.ts";
 import { nameSetting } from "../../test/support/histories/history.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
+import { soakInstallations } from "./accidents/installations.ts";
 import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
@@ -21,12 +26,17 @@ const { values } = parseArgs({
     "server-version": { type: "string" },
     servers: { type: "string" },
     controller: { type: "string" },
-    parallel: { type: "string", default: "3" },
+    installation: { type: "string" },
+    accident: { type: "string" },
+    via: { type: "string" },
+    parallel: { type: "string" },
     append: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
   },
 });
-const [seed, count, parallel] = [Number(values.seed), Number(values.count), Number(values.parallel)];
+const [seed, count] = [Number(values.seed), Number(values.count)];
+// An installation spends most of its time waiting for mirrors to reconnect.
+const parallel = Number(values.parallel ?? (values.installation === undefined ? 3 : 6));
 const numbers = values.only?.split(",").map(Number) ?? Array.from({ length: count }, (_, index) => index + 1);
 const servers = ([1, 3] as const).find((size) => String(size) === values.servers);
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
@@ -37,6 +47,23 @@ if (!Number.isSafeInteger(seed) || !counts.every(isCount) || (values.servers && 
   process.exit(2);
 }
 const versions = values["server-version"]?.split(",");
+// The client makes two errors in advance for each request, and their stack traces take much processor time.
+Error.stackTraceLimit = 0;
+if (values.installation !== undefined) {
+  const hasPassed = await soakInstallations({
+    versions: versions ?? ["2.15", "2.10"],
+    installations: values.installation,
+    accidents: values.accident,
+    interfaces: values.via,
+    concurrency: parallel,
+    verbose: values.verbose,
+  });
+  process.exit(hasPassed ? 0 : 1);
+}
+if (values.accident !== undefined || values.via !== undefined) {
+  console.error("--accident and --via need --installation");
+  process.exit(2);
+}
 const rounds = [...new Set(numbers)].map((number) =>
   planRound(seed, number, { versions, servers, controllerMs, appends: values.append }),
 );
@@ -57,8 +84,6 @@ function report(played: PlayedRound): void {
   if (failed) console.log(`         repeat it with: npm run soak -- accidents --seed ${seed} --only ${number}${where}`);
 }
 
-// The client makes two errors in advance for each request, and their stack traces take much processor time.
-Error.stackTraceLimit = 0;
 const began = Date.now();
 const all = await playRounds(rounds, { parallel, onPlayed: report });
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ round }) => round.number);

@@ -8,7 +8,7 @@ import { readUsers, userLine } from "../../src/web/server/access/passwords.ts";
 import { WatchedFiles } from "../../src/web/server/access/watched-files.ts";
 import type { JobDocument, SessionDocument } from "../../src/web/server/api.ts";
 import type { Servers } from "../../src/web/server/changes/servers.ts";
-import { type ServedPage, servePage, WebPage } from "../../src/web/server/web-page.ts";
+import { servePage, WebPage } from "../../src/web/server/web-page.ts";
 import { eventually } from "./eventually.ts";
 import { openTestSession } from "./open-test-session.ts";
 import type { RepositoryStory } from "./repository-story.ts";
@@ -34,13 +34,19 @@ export async function onlyAlice(): Promise<AccessSettings["users"]> {
 
 /** The page of a story on a free port, and a person who uses it. */
 export class PageClient implements AsyncDisposable {
-  readonly #page: WebPage;
-  readonly #served: ServedPage;
+  readonly address: string;
+  readonly #resources = new AsyncDisposableStack();
   #cookie = "";
 
-  private constructor(page: WebPage, served: ServedPage) {
-    this.#page = page;
-    this.#served = served;
+  private constructor(address: string) {
+    this.address = address;
+  }
+
+  /** Signs in to a web UI that is already being served, such as that of an agent. */
+  static async signIn(address: string, credentials: { user: string; password: string }): Promise<PageClient> {
+    const client = new PageClient(address);
+    await client.post<SessionDocument>("/api/session", credentials);
+    return client;
   }
 
   static ofStory({ repository, server }: RepositoryStory, allow?: AccessSettings["allow"]): Promise<PageClient> {
@@ -63,13 +69,12 @@ export class PageClient implements AsyncDisposable {
     const access = { users, tls: undefined, proxy: undefined, allow };
     const own: Servers = { ...noServers, repositoryOptions: ["-r", repository.store.address], ...servers };
     const page = new WebPage({ repository, view: new RepositoryView(repository), access, servers: own });
-    const client = new PageClient(page, await servePage(page, { host: "127.0.0.1", port: 0 }, access));
+    const served = await servePage(page, { host: "127.0.0.1", port: 0 }, access);
+    const client = new PageClient(served.address);
+    client.#resources.use(page);
+    client.#resources.use(served);
     if (allow.length > 0) await client.post<SessionDocument>("/api/session", { user: "alice", password });
     return client;
-  }
-
-  get address(): string {
-    return this.#served.address;
   }
 
   get<Document>(path: string, status = 200): Promise<Document> {
@@ -98,7 +103,6 @@ export class PageClient implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#served[Symbol.asyncDispose]();
-    await this.#page[Symbol.asyncDispose]();
+    await this.#resources.disposeAsync();
   }
 }

@@ -2,6 +2,7 @@
 export type OpenConfig = Readonly<Record<string, unknown>> & { readonly name?: string };
 
 export interface StreamFacts {
+  readonly cluster?: { readonly name?: string; readonly leader?: string };
   readonly config: OpenConfig;
   readonly created: string;
   readonly state: {

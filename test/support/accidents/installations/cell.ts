@@ -1,0 +1,24 @@
+import type { InstallationKind } from "./installation.ts";
+
+export const accidentKinds = ["purge", "deletion", "key", "consumer", "replacement", "disk"] as const;
+export type AccidentKind = (typeof accidentKinds)[number];
+
+/** How the operator recovers: with commands, or through the API of the agent's web UI. */
+export const interfaceKinds = ["cli", "web"] as const;
+export type InterfaceKind = (typeof interfaceKinds)[number];
+
+/** One accident in one kind of installation: a cell of the soak's table. */
+export interface Cell {
+  readonly version: string;
+  readonly installation: InstallationKind;
+  readonly accident: AccidentKind;
+  readonly via: InterfaceKind;
+}
+
+export interface CellResult {
+  readonly cell: Cell;
+  /** Empty if the cell has passed. */
+  readonly faults: readonly string[];
+  /** The commands and requests of the recovery, with their results. */
+  readonly transcript: readonly string[];
+}

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import type {
+  AgentDocument,
+  ClusterDocument,
+  JobDocument,
+  OverviewDocument,
+  RestorePlanDocument,
+} from "../../../../src/web/server/api.ts";
+import { eventually } from "../../eventually.ts";
+import type { PageClient } from "../../page-client.ts";
+import type { Damage } from "./cause-accident.ts";
+import { needsClusterRecovery, resolveAlarms, type ShownAlarm } from "./recover-by-command.ts";
+import { consumerName, overwrittenKey, type Scene } from "./scene.ts";
+import { findCommands, type Terminal } from "./terminal.ts";
+
+/** Recovers with the requests that the buttons of the web UI send. */
+export async function recoverInWebUi(
+  scene: Scene,
+  damage: Damage,
+  terminal: Terminal,
+  page: PageClient,
+): Promise<void> {
+  const target = { account: scene.installation.victim.id, stream: scene.stream };
+  const execute = (path: string, request: object): Promise<void> => planAndExecute(page, terminal, path, request);
+  switch (scene.cell.accident) {
+    case "key":
+      return await execute("/api/undo/plan", { ...target, key: overwrittenKey, to: damage.before });
+    case "replacement":
+      return await execute("/api/restore/plan", { ...target, at: null, as: null, replace: true });
+    case "consumer":
+      return await execute("/api/undo/plan", { ...target, consumer: consumerName });
+    default:
+      if (needsClusterRecovery(scene)) return await recoverCluster(page, terminal);
+      await resolveAlarms(
+        scene,
+        () => readAlarms(page),
+        ({ incident, account, stream }) => execute("/api/undo/plan", incident ? { incident } : { account, stream }),
+      );
+  }
+}
+
+async function readAlarms(page: PageClient): Promise<readonly ShownAlarm[]> {
+  return (await page.get<OverviewDocument>("/api/overview")).alarms;
+}
+
+/** Presses "Back up now", and waits until the web UI shows that backup. */
+export async function backUpInWebUi(page: PageClient): Promise<void> {
+  const waitUntilIdle = (): Promise<void> =>
+    eventually(async () => assert.equal((await page.get<AgentDocument>("/api/agent")).backups?.isRunning, false), 250);
+  // A backup that is already running may have read the stream before the accident.
+  await waitUntilIdle();
+  const pressedAt = Date.now();
+  await page.post("/api/backups", {});
+  await waitUntilIdle();
+  await eventually(async () => {
+    const { streams } = await page.get<OverviewDocument>("/api/overview");
+    const isFresh = streams.some(({ safeUntil }) => Date.parse(safeUntil) >= pressedAt);
+    assert.ok(isFresh, "the web UI shows no new backup");
+  }, 250);
+}
+
+async function planAndExecute(page: PageClient, terminal: Terminal, path: string, request: object): Promise<void> {
+  terminal.transcript.push(`POST ${path} ${JSON.stringify(request)}`);
+  const { plan, confirm, command, refusals, warnings } = await page.post<RestorePlanDocument>(path, request);
+  terminal.transcript.push(...warnings.map((warning) => `  ${warning}`));
+  if (refusals.length > 0) throw new Error(`the web UI refuses: ${JSON.stringify(refusals)}`);
+  // The web UI's plan is prose. The command next to it must work too, and announces duplicates as JSON.
+  const [args = []] = findCommands(command, ["undo", "restore"]);
+  await terminal.run([...args, "--dry-run", "--json"]);
+  await awaitJob(page, terminal, await page.post<JobDocument>("/api/restore", { plan, confirm }));
+}
+
+async function recoverCluster(page: PageClient, terminal: Terminal): Promise<void> {
+  const { plan, confirm, command, summary } = await page.get<ClusterDocument>("/api/cluster");
+  terminal.transcript.push(`GET /api/cluster: ${command}`);
+  if (plan === null) throw new Error(`the web UI offers no recovery: ${summary}`);
+  await awaitJob(page, terminal, await page.post<JobDocument>("/api/recover", { plan, confirm }));
+}
+
+async function awaitJob(page: PageClient, terminal: Terminal, job: JobDocument): Promise<void> {
+  const { what, state, text, hint } = await page.ended(job);
+  terminal.transcript.push(`${what}: ${state}`, `  ${JSON.stringify(text)}`);
+  if (state !== "done") throw new Error(`the job failed: ${text} ${hint}`);
+}

@@ -1,0 +1,56 @@
+import { type RelightRun, runRelight } from "../../relight-process.ts";
+
+/** Runs the commands of one recovery, and records them. None gets connection flags unless Relight has printed them. */
+export class Terminal {
+  readonly transcript: string[] = [];
+  /** The copies for which a plan has announced duplicates. */
+  readonly announcedCopies = new Set<string>();
+  readonly #home: string;
+
+  constructor(home: string) {
+    this.#home = home;
+  }
+
+  /** Throws unless the command exits with one of `codes`. */
+  async run(args: readonly string[], codes: readonly number[] = [0]): Promise<RelightRun> {
+    const began = Date.now();
+    const run = await runRelight(this.#home, args);
+    const seconds = ((Date.now() - began) / 1_000).toFixed(1);
+    this.transcript.push(`relight ${args.join(" ")}: exit code ${run.code} after ${seconds} s`);
+    if (args.includes("--json")) this.#recordPlans(run.stdout);
+    if (codes.includes(run.code ?? -1)) return run;
+    const details = /"(?:error|faults|left)":[[{][^\]].*/.exec(run.stdout)?.[0] ?? run.stdout.slice(-600);
+    throw new Error(
+      `${args[0]} exited with code ${run.code}: ${details.slice(0, 600)} ${run.stderr.slice(-600)}`.trim(),
+    );
+  }
+
+  /** Runs a command that changes streams. */
+  async confirm(args: readonly string[]): Promise<void> {
+    await this.run([...args.filter((arg) => arg !== "--yes"), "--yes", "--json"]);
+  }
+
+  #recordPlans(stdout: string): void {
+    const notes = new Set<string>();
+    const visit = (key: string, value: unknown): unknown => {
+      const copy = value as { readonly stream?: string; readonly getsAgain?: boolean } | null;
+      // The name of a copy in another account or domain has a prefix.
+      if (copy?.getsAgain) this.announcedCopies.add(copy.stream?.split("/").at(-1) ?? "");
+      const isRemark = key === "notes" || key === "warnings";
+      if (isRemark && Array.isArray(value)) for (const note of value) notes.add(`  ${JSON.stringify(note)}`);
+      return value;
+    };
+    const isOneDocument = stdout.startsWith("{\n");
+    for (const document of isOneDocument ? [stdout] : stdout.split("\n").filter(Boolean)) JSON.parse(document, visit);
+    this.transcript.push(...notes);
+  }
+}
+
+/** The arguments of each `relight` command in a text that starts with one of these verbs. */
+export function findCommands(text: string, verbs: readonly string[]): string[][] {
+  const unwrapped = text.replaceAll(/\\\n\s*/g, "");
+  const commands = unwrapped.matchAll(new RegExp(`relight ((?:${verbs.join("|")})\\b[^\`\\n]*)`, "g"));
+  return [...commands].map(([, line = ""]) =>
+    (line.match(/(?:'[^']*'|[^\s'])+/g) ?? []).map((word) => word.replaceAll("'", "")),
+  );
+}
