@@ -5,7 +5,7 @@ import type { AccountAccess } from "../jetstream/accounts/account-access.ts";
 import { accountName } from "../jetstream/accounts/account-name.ts";
 import { GivenUsers } from "../jetstream/accounts/given-users.ts";
 import { KeptSessions } from "../jetstream/accounts/kept-sessions.ts";
-import type { StreamList } from "../jetstream/jetstream-api.ts";
+import { type KnownStreams, listReachableStreams, type ReachableStreams } from "../jetstream/reachable-streams.ts";
 import type { Session } from "../jetstream/session.ts";
 import { inShard, type Shard } from "../repository/snapshots/shard.ts";
 import type { Context } from "../system/context.ts";
@@ -24,7 +24,7 @@ export interface AgentAccount {
 
 /** What an account looks like before a backup. */
 export interface AccountProbe extends NamedSession {
-  readonly list: StreamList;
+  readonly list: ReachableStreams;
   /** Why a backup should wait a little. */
   readonly obstacles: readonly string[];
 }
@@ -86,18 +86,29 @@ export class AgentAccounts implements AsyncDisposable {
     return session;
   }
 
-  /** Of the streams of other shards, it may list only the names. Throws what connecting and listing throw. */
-  async probe(context: Context, account: AgentAccount, shard?: Shard): Promise<AccountProbe> {
+  /**
+   * Of the streams of other shards, it may list only the names. `knownStreams`: what to request if the account cannot be
+   * listed. Throws what connecting and listing throw.
+   */
+  async probe(
+    context: Context,
+    account: AgentAccount,
+    shard?: Shard,
+    knownStreams: (account: string) => KnownStreams = () => ({ expected: [] }),
+  ): Promise<AccountProbe> {
     const session = await this.session(context, account);
     const name = account.name ?? "";
-    const list = await session.api.streams(inShard(name, shard)).catch(async (error: unknown) => {
-      // The client hides a dead server while it reconnects. A new connection fails with the real cause.
-      if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) {
-        await using _fresh = await this.#access.open(account.label, { ...context, purpose: "backup" });
-      }
-      throw error;
-    });
-    return { session, account: name, list, obstacles: backupObstacles(list) };
+    const list = await listReachableStreams(session.api, knownStreams(name), inShard(name, shard)).catch(
+      async (error: unknown) => {
+        // The client hides a dead server while it reconnects. A new connection fails with the real cause.
+        if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) {
+          await using _fresh = await this.#access.open(account.label, { ...context, purpose: "backup" });
+        }
+        throw error;
+      },
+    );
+    // Without a meta leader, the streams that still respond are at the greatest risk, so their backup does not wait.
+    return { session, account: name, list, obstacles: list.listError ? [] : backupObstacles(list) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,6 +1,7 @@
 import { serverIdsOf } from "../backup/follow/confirmed-servers.ts";
 import type { Beside } from "../backup/follow/follower-options.ts";
 import { largeBytes } from "../backup/follow/large-streams.ts";
+import { knownStreamsOf } from "../backup/repository/account-streams.ts";
 import {
   backupToRepository,
   type FailedAccount,
@@ -10,6 +11,7 @@ import type { KeptProgress } from "../backup/repository/kept-progress.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { coverage, type Targets } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -66,9 +68,13 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const waiting = new Set<AgentAccount>();
   const listed = new Map<string, readonly string[]>();
   const isCovered = coverage(targets);
+  const entries = Map.groupBy(facts.streams, ({ account }) => account);
+  const knownStreams = streamsSeenByAgent(facts);
   const request = { accounts: due, atOnce: round.site ? atOnce.issued : atOnce.named };
   const { failed } = await inEachAccount(round, request, async (one) => {
-    const probe = await round.accounts.probe({ signal, clock }, one, shard);
+    const probe = await round.accounts.probe({ signal, clock }, one, shard, (account) =>
+      knownStreamsOf(account, entries.get(account) ?? [], { knownStreams, streams: targets.streams ?? undefined }),
+    );
     if (probes.some(({ account }) => account === probe.account)) throw sameAccount(one, probe.account);
     const names = [
       ...probe.list.streams.map(({ config }) => config.name),
@@ -100,8 +106,14 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const { expectPurges, compareWithinMs } = targets;
   const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs, confirmSite, onKept };
+  const probedStreams = (account: string): readonly string[] => listed.get(account) ?? [];
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
-    backupToRepository(repository, sessions, { ...usual, allowEmpty: round.site !== undefined, ...also });
+    backupToRepository(repository, sessions, {
+      ...usual,
+      knownStreams: probedStreams,
+      allowEmpty: round.site !== undefined,
+      ...also,
+    });
   const fresh = large.filter((name) => !round.isUnderWay(name));
   const beginLarge: RoundResult["beginLarge"] = (own) => run({ ...own, signal, streams: fresh });
   const result = { obstacles, waiting, large: fresh, beginLarge };
@@ -134,9 +146,17 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   }
 }
 
+/** The streams of each account that the agent or the system account has seen, with or without a backup. Pure. */
+function streamsSeenByAgent(facts: RepositoryFacts): (account: string) => readonly string[] {
+  const surveyed = new Map(facts.site?.identities.map(({ identity, streams }) => [identity, streams]));
+  const unsaved = Map.groupBy(streamsWithoutBackup(facts), ({ account }) => account);
+  return (account) => [...(surveyed.get(account) ?? []), ...(unsaved.get(account) ?? []).map(({ stream }) => stream)];
+}
+
 const ofServers = [
   "NO_STREAMS",
   "TIMEOUT",
+  "STREAM_OFFLINE",
   "CONNECTION_LOST",
   "PERMISSION_DENIED",
   "JETSTREAM_UNAVAILABLE",

@@ -67,3 +67,7 @@ export const hasErrCode =
 /** For `retry`: whether a request has got no answer, as during an election. It may have taken effect. */
 export const gotNoAnswer = (error: unknown): error is RelightError =>
   isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE");
+
+/** Whether a list request has failed as it does without a meta leader. Servers drop it until they notice that. */
+export const isUnansweredList = (error: unknown): boolean =>
+  isRelightError(error, "TIMEOUT") || hasErrCode(ApiErrorCode.noQuorumOrUnavailable)(error);

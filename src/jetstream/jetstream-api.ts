@@ -3,13 +3,13 @@ import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { retry } from "../system/until.ts";
-import { apiError, hasErrCode, requestError } from "./api-error.ts";
+import { apiError, hasErrCode, isUnansweredList, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
 import { isLed } from "./is-led.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
-import type { List, ListPage, ListSource } from "./read-list.ts";
+import { type List, type ListPage, type ListSource, readByName } from "./read-list.ts";
 import { readPart } from "./read-part.ts";
 import { parseServerVersion, type ServerVersion } from "./server-version.ts";
 import { requestOverLink } from "./slow-link.ts";
@@ -88,6 +88,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   readonly account: string | undefined;
   readonly #context: Pick<Context, "clock">;
   #info: Connection["info"];
+  #lastListFailed = false;
 
   constructor(connection: Connection, options: JetStreamApiOptions = {}) {
     this.connection = connection;
@@ -213,16 +214,25 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
         return { ...page, missing: [...(page.missing ?? []), ...unled] };
       },
       names: () => this.streamNames(),
-      one: async (name) => {
-        const info = await this.streamInfo(name);
-        if (isLed(info)) return info;
-        throw new RelightError("STREAM_OFFLINE", "it has no leader, as too few of its replicas are up");
-      },
+      one: (name) => this.#ledStreamInfo(name),
       nameOf: (info) => info.config.name,
       clock: this.#context.clock,
     };
     const { answering, ...rest } = (only && (await readPart(source, only))) ?? (await this.#list(source));
     return { streams: answering, ...rest };
+  }
+
+  /** Like {@link streams} for the named streams only. It needs no meta leader. */
+  async streamsByName(names: readonly string[]): Promise<StreamList> {
+    const source = { ...this.#context, one: (name: string) => this.#ledStreamInfo(name) };
+    const { answering, ...silent } = await readByName(source, names);
+    return { streams: answering, ...silent };
+  }
+
+  async #ledStreamInfo(name: string): Promise<StreamInfo> {
+    const info = await this.streamInfo(name);
+    if (isLed(info)) return info;
+    throw new RelightError("STREAM_OFFLINE", "it has no leader, as too few of its replicas are up");
   }
 
   /** Returns all consumers of a stream that answer, and the names of the others. */
@@ -237,6 +247,32 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     return { consumers: answering, ...silent };
   }
 
+  /** Like {@link consumers} for the named consumers only. It needs no meta leader. */
+  async consumersByName(stream: string, names: readonly string[]): Promise<ConsumerList> {
+    const one = (name: string) => this.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`);
+    const { answering, ...silent } = await readByName({ ...this.#context, one }, names);
+    return { consumers: answering, ...silent };
+  }
+
+  /**
+   * Whether a request has failed because the cluster has no meta leader. A stream's own election gives the same error,
+   * and is worth waiting for. So the error only counts if the last list request has failed too.
+   */
+  isMetaOutage(error: unknown): boolean {
+    return this.#lastListFailed && hasErrCode(ApiErrorCode.noQuorumOrUnavailable)(error);
+  }
+
+  async #requestList<Answer>(subject: string, body: object, options: { timeoutMs?: number }): Promise<Answer> {
+    try {
+      const answer = await this.request<Answer>(subject, body, options);
+      this.#lastListFailed = false;
+      return answer;
+    } catch (error) {
+      this.#lastListFailed = isUnansweredList(error);
+      throw error;
+    }
+  }
+
   #list<Info extends Pick<StreamInfo, "cluster">>(source: ListSource<Info>): Promise<List<Info>> {
     const isNear = (info: Info): boolean => linkLimit(this, info) === Number.POSITIVE_INFINITY;
     return readLimitedList(source, { limit: listLimit(this), isNear });
@@ -245,7 +281,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   async #names(subject: string, key: string, filter: object, options = {}): Promise<string[]> {
     const names: string[] = [];
     for (;;) {
-      const page = await this.request<Page>(subject, { ...filter, offset: names.length }, options);
+      const page = await this.#requestList<Page>(subject, { ...filter, offset: names.length }, options);
       const some = (page[key] ?? []) as readonly string[];
       names.push(...some);
       if (some.length === 0 || names.length >= page.total) return names;
@@ -254,7 +290,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
 
   async #page<Info>(subject: string, key: string, offset: number): Promise<ListPage<Info>> {
     const options = { timeoutMs: Math.max(this.timeoutMs, 10_000) };
-    const page = await this.request<Page & Omit<ListPage<Info>, "entries">>(subject, { offset }, options);
+    const page = await this.#requestList<Page & Omit<ListPage<Info>, "entries">>(subject, { offset }, options);
     return { ...page, entries: (page[key] ?? []) as readonly Info[] };
   }
 }

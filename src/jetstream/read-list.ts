@@ -145,6 +145,23 @@ export async function askEach<Info>(
   return answers;
 }
 
+/**
+ * Requests entries without the list that confirms their existence, so none is ever left out as deleted.
+ *
+ * Without a meta leader, every server that does not lead an entry answers "unavailable" after 500 ms. That can overtake
+ * the answer of a busy leader, so those entries are requested a second time.
+ */
+export async function readByName<Info>(
+  source: Omit<Inventory<Info>, "names">,
+  names: readonly string[],
+): Promise<Omit<List<Info>, "notFound">> {
+  const inventory = { ...source, names: async () => names };
+  const answers = await askEach(inventory, names);
+  const unavailable = names.filter((name) => isRelightError(answers.get(name), "STREAM_OFFLINE"));
+  const { answering, missing, offline } = listOf(new Map([...answers, ...(await askEach(inventory, unavailable))]));
+  return { answering, missing, offline };
+}
+
 /** Returns the names, or undefined if the user lacks the permission for them. */
 async function allowedNames({ names }: Pick<Inventory<unknown>, "names">): Promise<readonly string[] | undefined> {
   return await names().catch(ignoring("PERMISSION_DENIED"));

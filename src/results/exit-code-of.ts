@@ -30,9 +30,10 @@ export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, is
   const errors = [...failedAccounts.map(({ error }) => error), ...errorsOf(results)];
   const code = exitCodeOf(errors, results.length + failedAccounts.length + (isSite ? 1 : 0));
   if (code !== ExitCode.ok) return code;
-  if (hasLoss || unexpected.some((one) => !["failed", "incomplete", "restarted"].includes(one.code)))
-    return ExitCode.diverged;
-  return unexpected.some((one) => one.code === "incomplete") ? ExitCode.incomplete : code;
+  const isIncomplete = (one: Unexpected): boolean => one.code === "incomplete" || one.code === "consumers-missing";
+  const isDivergence = (one: Unexpected): boolean => !isIncomplete(one) && !["failed", "restarted"].includes(one.code);
+  if (hasLoss || unexpected.some(isDivergence)) return ExitCode.diverged;
+  return unexpected.some(isIncomplete) ? ExitCode.incomplete : code;
 }
 
 /** The errors of the parts that failed. */

@@ -4,6 +4,7 @@ import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { listReachableStreams } from "../../jetstream/reachable-streams.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Clock } from "../../system/clock.ts";
 import { clockOf } from "../../system/context.ts";
@@ -334,7 +335,8 @@ export class FollowedAccount {
     this.#pace.spend();
     try {
       const asked = { ms: this.#clock.now(), at: this.#options.now() };
-      const list = await session.api.streams(this.#options.only);
+      const expected = [...this.listed, ...this.streams.keys()];
+      const list = await listReachableStreams(session.api, { expected }, this.#options.only);
       if (askedAt < this.standing.listedAt) return;
       const infos = new Map(list.streams.map((info) => [info.config.name, info]));
       for (const [name, stream] of this.streams) {

@@ -3,6 +3,7 @@ import { failedToLoad, findLoadFailures } from "../../jetstream/accounts/load-fa
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
+import { type KnownStreams, listReachableStreams } from "../../jetstream/reachable-streams.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type UnfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
@@ -11,7 +12,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -31,6 +32,8 @@ export interface BackupSelection {
   readonly allowEmpty?: boolean | undefined;
   /** Only these streams, as they were a moment ago. The account is not listed, so no other stream counts as gone. */
   readonly listed?: readonly StreamInfo[] | undefined;
+  /** Streams that are known from another source than the backups. They are requested by name if listing fails. */
+  readonly knownStreams?: ((account: string) => readonly string[]) | undefined;
 }
 
 export interface FailedStream {
@@ -54,6 +57,8 @@ export interface AccountStreams {
   readonly isLoadChecked?: boolean | undefined;
   /** Streams of the account whose subjects a restore has set aside, selected or not. */
   readonly blocked: readonly (Pick<StreamEntry, "account" | "stream"> & Pick<UnfinishedRestore, "run">)[];
+  /** Set if the account could not be listed. `present` then has only the known streams, and none counts as vanished. */
+  readonly unlisted?: Unexpected | undefined;
 }
 
 export const isSelected = (
@@ -87,15 +92,18 @@ interface ListContext extends Context {
 export async function accountStreams(
   context: ListContext,
   known: ReadonlyMap<string, StreamEntry>,
-  { streams: wanted, exclude = [], allowEmpty = false, listed, shard, isCovered = () => true }: BackupSelection,
+  selection: BackupSelection,
 ): Promise<AccountStreams> {
+  const { streams: wanted, exclude = [], allowEmpty = false, listed, shard, isCovered = () => true } = selection;
   if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
   const { session, account } = context;
   const before = [...known.values()].filter((entry) => entry.account === account);
-  let list = await session.api.streams(inShard(account, shard));
+  const knownStreams = knownStreamsOf(account, before, selection);
+  let list = await listReachableStreams(session.api, knownStreams, inShard(account, shard));
   // Names come in pages, and a deletion between two of them hides another stream.
-  if (list.others && lacksOneOf(before, list)) list = await session.api.streams();
-  const { streams, offline, others = [], notFound = [] } = list;
+  if (list.others && !list.listError && lacksOneOf(before, list))
+    list = await listReachableStreams(session.api, knownStreams);
+  const { streams, offline, others = [], notFound = [], listError } = list;
   const bare = await bareNames(
     context,
     before.filter(({ stream }) => notFound.includes(stream)),
@@ -107,7 +115,8 @@ export async function accountStreams(
   const mayBeEmpty = areLost || allowEmpty || Boolean(shard?.index);
   if (streams.length + missing.length + others.length === 0 && !mayBeEmpty) throw await noStreams(session.api);
   const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
-  const absent = before.filter(
+  // Only a complete list proves that a stream is gone.
+  const absent = (listError ? [] : before).filter(
     (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => isNamed(one, name)),
   );
   const notLoaded = await findLoadFailures(
@@ -134,9 +143,40 @@ export async function accountStreams(
     present: [...present].map((stream) => ({ account, stream })),
     vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),
     isLoadChecked: notLoaded.isComplete,
+    unlisted: listError && unlistedNote(account, listError),
     blocked: (await unfinishedRestores(session.api, streams))
       .flatMap(({ name, kind, run }) => (kind === "blocked" ? [{ account, stream: name, run }] : []))
       .filter((one) => isInShard(one, shard)),
+  };
+}
+
+/** The names to request if the account cannot be listed. `entries`: its last backups. Pure. */
+export function knownStreamsOf(
+  account: string,
+  entries: readonly Pick<StreamEntry, "stream" | "vanishedAt">[],
+  { streams: wanted = [], knownStreams }: Pick<BackupSelection, "streams" | "knownStreams">,
+): KnownStreams {
+  const { existing = [], vanished = [] } = Object.groupBy(entries, ({ vanishedAt }) =>
+    vanishedAt === null ? "existing" : "vanished",
+  );
+  const named = wanted
+    .map((name) => ({ name, stream: name.slice(name.lastIndexOf("/") + 1) }))
+    .filter(({ name, stream }) => !/[*>.\s]/.test(stream) && isNamed({ account, stream }, name))
+    // The name may be that of a bucket.
+    .flatMap(({ stream }) => [stream, `KV_${stream}`, `OBJ_${stream}`]);
+  return {
+    expected: [...existing.map(({ stream }) => stream), ...(knownStreams?.(account) ?? [])],
+    possible: [...vanished.map(({ stream }) => stream), ...named],
+  };
+}
+
+function unlistedNote(account: string, error: RelightError): Unexpected {
+  const cause = error.code === "TIMEOUT" ? "the request timed out" : "no meta leader";
+  return {
+    account,
+    stream: "*",
+    code: "incomplete",
+    text: `cannot list streams (${cause}); new streams may be missing`,
   };
 }
 

@@ -28,7 +28,7 @@ export async function accountsOfRun<Given extends Options>(
   if ("survey" in source) {
     const site = await SiteAccounts.find(repository, source, given.signal);
     // One empty account is no sign of a wrong user here.
-    return [site, { ...withKeys(given, site.names), allowEmpty: true }];
+    return [site, { ...withKeys(given, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
   }
   const accounts = await nameAccounts([source].flat());
   const typed = [given.streams, given.exclude, given.expectPurges].flatMap((names) => names ?? []);

@@ -30,6 +30,7 @@ import { type KeptProgress, keptProgress } from "./kept-progress.ts";
 import { MergeBudget } from "./merge-levels.ts";
 import {
   type AccountsOfRun,
+  type AccountWork,
   type FailedAccount,
   missingStreams,
   type NamedSession,
@@ -205,12 +206,12 @@ async function storeAndCommit(
   const postponed = [...restores.postponed.values()];
   const nowhere = missingStreams(
     (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
-    accounts,
-    present,
+    visited,
     run.shard,
   );
   // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
-  const isSlip = ({ stream }: FailedStream): boolean => ![...run.known.values()].some((one) => isNamed(one, stream));
+  const isSlip = ({ stream, error }: FailedStream): boolean =>
+    error.code === "STREAM_NOT_FOUND" && ![...run.known.values()].some((one) => isNamed(one, stream));
   const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
   for (const result of [...visited.failed, ...nowhere]) onResult?.(result);
   if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
@@ -218,11 +219,12 @@ async function storeAndCommit(
   const { deletedCopies } = restores;
   for (const { account, stream, takenAt } of deletedCopies)
     await writeRelease(repository, { account, stream, until: takenAt });
+  const unlisted = done.flatMap((one) => one.unlisted ?? []);
   const ofRest = {
     known: run.known,
     vanished,
     maybeNotLoaded,
-    warnings,
+    warnings: [...unlisted, ...warnings],
     deletedCopies,
     failedAccounts,
     started: shared.started,
@@ -318,13 +320,14 @@ function contentOf(run: {
 
 /** A stream that these accounts had and no snapshot lists is a sign of another site. Pure. */
 function wholeAccounts(
-  { present, failedAccounts }: Pick<Visited<unknown>, "present" | "failedAccounts">,
+  { present, failedAccounts, done }: Pick<Visited<AccountWork>, "present" | "failedAccounts" | "done">,
   { streams }: RunContent,
   { shard, isSite }: { readonly shard: Shard | undefined; readonly isSite: boolean },
 ): readonly string[] {
   const stored = new Set(streams.map(keyOf));
   const lacking = present.filter((one) => isInShard(one, shard) && !stored.has(keyOf(one)));
-  const partial = new Set([...lacking, ...failedAccounts].map(({ account }) => account));
+  const unlisted = done.flatMap((one) => one.unlisted ?? []);
+  const partial = new Set([...lacking, ...failedAccounts, ...unlisted].map(({ account }) => account));
   if (isSite && partial.size === 0) return ["*"];
   return [...new Set(present.map(({ account }) => account))].filter((account) => !partial.has(account));
 }

@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
+import { isUnansweredList } from "../../jetstream/api-error.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { comparedStream } from "../../jetstream/compared-config.ts";
+import type { ConsumerList } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StoredConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { stateDisagrees } from "./disagreement.ts";
@@ -16,6 +18,8 @@ export interface ComparedStream {
   readonly beforeConsumers: StreamInfo;
   /** Consumers that do not answer. They keep their state from the last record. */
   readonly missing: readonly string[];
+  /** How many more consumers the stream has, whose names could not be listed. */
+  readonly unlistedConsumers?: number | undefined;
   readonly isUnchanged: boolean;
   /** The state does not confirm the backup, so all its messages have to be compared. */
   readonly disagrees: boolean;
@@ -35,8 +39,8 @@ export async function compareWithBackup(
 ): Promise<ComparedStream> {
   const isStill = known !== undefined && isSameStream(known, listed);
   const asked = isStill ? { info: listed, takenAt: started } : await seeStream(session, listed.config.name, now);
-  const { consumers, missing } = await readConsumers(session, asked.info, known);
-  const ofConsumers = { consumers, missing, beforeConsumers: asked.info };
+  const ofConsumers = { ...(await readConsumers(session, asked.info, known)), beforeConsumers: asked.info };
+  const { consumers } = ofConsumers;
   if (known === undefined) return { seen: asked, ...ofConsumers, isUnchanged: false, disagrees: false };
   const exact = await listedState(session, asked, now);
   const seen = exact ?? asked;
@@ -54,10 +58,12 @@ export async function readConsumers(
   session: Session,
   { config, state }: Pick<StreamInfo, "config" | "state">,
   known: Pick<StreamRecord, "consumers"> | undefined,
-): Promise<Pick<ComparedStream, "consumers" | "missing">> {
-  if (state.consumer_count === 0) return { consumers: [], missing: [] };
-  const { consumers, missing } = await session.api.consumers(config.name);
+): Promise<Pick<ComparedStream, "consumers" | "missing" | "unlistedConsumers">> {
   const stored = new Map(known?.consumers.map((one) => [one.name, one]));
+  // A server that restarts without a meta leader may not know its consumers yet, so only a list proves a deletion.
+  if (state.consumer_count === 0 && stored.size === 0) return { consumers: [], missing: [] };
+  const { consumers, missing, isPartial } = await listConsumers(session, config.name, [...stored.keys()]);
+  const unlistedConsumers = isPartial ? state.consumer_count - stored.size : 0;
   const keepingState = (now: ConsumerInfo): StoredConsumer => {
     const was = stored.get(now.name);
     const isUnmoved =
@@ -69,7 +75,21 @@ export async function readConsumers(
     .map(stableFields)
     .map(keepingState);
   const before = (known?.consumers ?? []).filter(({ name }) => missing.includes(name));
-  return { consumers: [...own, ...before], missing };
+  return { consumers: [...own, ...before], missing, ...(unlistedConsumers > 0 && { unlistedConsumers }) };
+}
+
+/** Only the meta leader lists consumers. Without one, the known consumers are requested by name. */
+async function listConsumers(
+  { api }: Session,
+  stream: string,
+  knownNames: readonly string[],
+): Promise<ConsumerList & { readonly isPartial?: true }> {
+  try {
+    return await api.consumers(stream);
+  } catch (error) {
+    if (!isUnansweredList(error)) throw error;
+    return { ...(await api.consumersByName(stream, knownNames)), isPartial: true };
+  }
 }
 
 /** Removes fields that differ between two answers although nothing has changed. */

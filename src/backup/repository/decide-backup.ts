@@ -8,6 +8,7 @@ import {
   type StoredConsumer,
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
+import { countText } from "../../text/text.ts";
 import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
@@ -137,13 +138,17 @@ const withoutDeleted = ({ deleted: _deleted, ...state }: StreamState): StreamSta
 
 /** What the run reports of a stream. `record`: the one that its entry names. An unchanged stream has no `reading`. Pure. */
 export function notesOf(
-  { missing, ahead }: FirstLook,
+  { missing, unlistedConsumers, ahead }: FirstLook,
   record: StreamRecord | undefined,
   reading?: Reading,
 ): readonly Loss[] {
   const notes: Loss[] = [];
   if (missing.length > 0) {
     const text = `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`;
+    notes.push({ code: "consumers-missing", text });
+  }
+  if (unlistedConsumers) {
+    const text = `skipped ${countText(unlistedConsumers, "new consumer")} (consumers could not be listed)`;
     notes.push({ code: "consumers-missing", text });
   }
   notes.push(...(reading?.history?.notes ?? []));

@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { FailedAccount } from "../../jetstream/accounts/in-each-account.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -38,7 +39,7 @@ export interface AccountsOfRun {
   ): Promise<Visited<Result>>;
 }
 
-export type AccountWork = Pick<AccountStreams, "present">;
+export type AccountWork = Pick<AccountStreams, "present" | "unlisted">;
 
 export interface Visited<Result> extends Pick<AccountStreams, "present"> {
   readonly done: readonly Result[];
@@ -72,11 +73,10 @@ export async function nameAccounts(sessions: readonly Session[]): Promise<readon
   return named;
 }
 
-/** Reports the names that match no stream in any account. `present`: the streams of all accounts. */
+/** Reports the names that match no stream in any account. */
 export function missingStreams(
   wanted: readonly string[],
-  accounts: readonly Pick<NamedSession, "account">[],
-  present: AccountStreams["present"],
+  { accounts, present, done }: Pick<Visited<AccountWork>, "accounts" | "present" | "done">,
   shard?: Shard,
 ): readonly FailedStream[] {
   const where = accounts.length > 1 ? "none of the accounts has a" : "the account has no";
@@ -86,12 +86,17 @@ export function missingStreams(
     const owners = cut < 0 ? accounts.map(({ account }) => account) : [name.slice(0, cut)];
     return !shard || owners.some((account) => isInShard({ account, stream: name.slice(cut + 1) }, shard));
   };
+  const unlistedAccounts = done.flatMap(({ unlisted }) => unlisted?.account ?? []);
   const isThere = (name: string): boolean => present.some((one) => isNamed(one, name));
   return wanted
     .filter((name) => isOwn(name) && !isThere(streamMeant(name, present)))
     .map((name) => {
       const owner = accounts.find(({ account }) => name.startsWith(`${account}/`))?.account;
       const stream = owner === undefined ? name : name.slice(owner.length + 1);
+      const unlisted = unlistedAccounts.find((account) => owner === undefined || owner === account);
+      // Without a list, a stream that does not respond may still exist.
+      if (unlisted !== undefined)
+        return { account: unlisted, stream, status: "failed", error: silentStream(stream, undefined) };
       const message = `${where} stream "${name}"${didYouMean(name, present)}`;
       const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream: name } });
       return { account: owner ?? accounts[0]?.account ?? "", stream, status: "failed", error };

@@ -75,7 +75,7 @@ export async function planBackup(
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const visited = await ofRun.visit(known, options, async (one) => {
-    const { streams, silent, present, vanished, isLoadChecked } = await accountStreams(
+    const { streams, silent, present, vanished, isLoadChecked, unlisted } = await accountStreams(
       { ...one, repository },
       known,
       options,
@@ -86,6 +86,7 @@ export async function planBackup(
       connection?.info?.server_id,
     );
     unexpected.push(...vanishedSince(await restores.reallyGone(vanished), maybeNotLoaded));
+    if (unlisted) unexpected.push(unlisted);
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, atOnce, async (info) => {
       options.signal?.throwIfAborted();
@@ -98,11 +99,11 @@ export async function planBackup(
         planned.push({ ...stream, status: "failed", error: asRelightError(error) });
       }
     });
-    return { planned, present };
+    return { planned, present, unlisted };
   });
   const { done, failedAccounts, accounts, present } = visited;
   unexpected.push(...vanishedSince(await restores.reallyGone(visited.vanished)));
-  const nowhere = missingStreams(options.streams ?? [], accounts, present, options.shard);
+  const nowhere = missingStreams(options.streams ?? [], visited, options.shard);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return {
     results: [...done.flatMap(({ planned }) => planned), ...visited.failed, ...nowhere],

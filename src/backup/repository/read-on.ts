@@ -92,7 +92,7 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
   const after = Math.max(through, sink.taken.last);
   const hasAll = await readBySubject(session.api, info, { except, after, sink: batcher, signal }).catch(
     (error: unknown) => {
-      if (isRelightError(error, "PERMISSION_DENIED")) return false;
+      if (isRelightError(error, "PERMISSION_DENIED") || session.api.isMetaOutage(error)) return false;
       throw error;
     },
   );

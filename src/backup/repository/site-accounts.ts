@@ -34,6 +34,7 @@ export class SiteAccounts implements AccountsOfRun {
   readonly #site: RecordedSite;
   /** The ids of the accounts that the site no longer has. */
   readonly #deleted: ReadonlySet<string>;
+  readonly #recorded: ReadonlyMap<string, readonly string[]>;
   readonly names: AccountNames;
 
   private constructor(source: SiteSource, survey: SiteSurvey, site: RecordedSite, signal: AbortSignal | undefined) {
@@ -43,6 +44,7 @@ export class SiteAccounts implements AccountsOfRun {
     this.#deleted = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
     this.#seen = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deleted.has(id)) });
     this.#site = site;
+    this.#recorded = streamsOfSite(site);
     this.names = new AccountNames(site.accounts);
   }
 
@@ -55,6 +57,9 @@ export class SiteAccounts implements AccountsOfRun {
   get connection(): SiteSource["system"] {
     return this.#source.system;
   }
+
+  /** The streams of an account that the system account sees, or saw on servers that no longer answer. */
+  readonly streamsOf = (account: string): readonly string[] => this.#recorded.get(account) ?? [];
 
   async serverTime(): Promise<Date | undefined> {
     for (const identity of [...this.#seen.keys()].slice(0, 3)) {
@@ -92,7 +97,8 @@ export class SiteAccounts implements AccountsOfRun {
     });
     for (const { account, error } of failed) {
       // A deleted account lets nobody in, so the system account has to bear witness.
-      if (this.#isEmpty(account)) {
+      // Servers without a meta leader may not have loaded the account's streams, so they prove nothing.
+      if (this.#isEmpty(account) && error.code !== "STREAM_OFFLINE") {
         vanished.push(...(stored.get(account) ?? []).filter((one) => isInShard(one, selection.shard)));
       } else failedAccounts.push({ account, error: this.#unread(account, wanted.get(account) ?? [], error) });
     }
@@ -107,11 +113,7 @@ export class SiteAccounts implements AccountsOfRun {
       goneAccounts: [...new Set(vanished.map(({ account }) => account))].filter(
         (one) => !existing.has(splitIdentity(one).account),
       ),
-      present: [
-        ...present,
-        ...hidden,
-        ...streamsIn(streamsOfSite(this.#site)).filter((one) => !listed.has(one.account)),
-      ],
+      present: [...present, ...hidden, ...streamsIn(this.#recorded).filter((one) => !listed.has(one.account))],
       failed: hidden.map((one) => {
         const error = new RelightError(
           "SITE_INCOMPLETE",
@@ -145,7 +147,6 @@ export class SiteAccounts implements AccountsOfRun {
   /** The accounts to open, each with the selected streams that it is known to have. */
   #wanted(stored: ReadonlyMap<string, readonly StreamEntry[]>, selection: BackupSelection): Map<string, string[]> {
     const ids = new Set(this.#site.accounts.map(({ id }) => id));
-    const expected = streamsOfSite(this.#site);
     const served = this.#site.accounts.flatMap(({ id, domains, vanishedAt }) =>
       vanishedAt ? [] : domains.map(({ domain }) => accountIdentity(id, domain)),
     );
@@ -154,7 +155,7 @@ export class SiteAccounts implements AccountsOfRun {
       if (!ids.has(splitIdentity(account).account)) continue;
       const last = (stored.get(account) ?? []).filter((one) => !one.vanishedAt).map(({ stream }) => stream);
       const seen = new Set(this.#seen.get(account));
-      const streams = [...new Set([...(expected.get(account) ?? []), ...last])].filter((stream) =>
+      const streams = [...new Set([...this.streamsOf(account), ...last])].filter((stream) =>
         isSelected({ account, stream }, selection),
       );
       const isExcluded = !isSelected({ account, stream: "*" }, { exclude: selection.exclude });

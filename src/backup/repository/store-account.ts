@@ -16,7 +16,7 @@ export type StreamInRun =
   | FailedStream;
 
 /** What a run did for one account. */
-interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "isLoadChecked" | "blocked"> {
+interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "isLoadChecked" | "blocked" | "unlisted"> {
   readonly results: readonly StreamInRun[];
   /** Of a few streams, by "ACCOUNT/STREAM". */
   readonly raftGroups: readonly (readonly [key: string, group: string])[];
@@ -50,7 +50,11 @@ export async function storeAccount(
   options: AccountOptions,
 ): Promise<AccountInRun> {
   const { account, signal } = context;
-  const { streams, silent, present, vanished, isLoadChecked, blocked } = await accountStreams(context, known, options);
+  const { streams, silent, present, vanished, isLoadChecked, blocked, unlisted } = await accountStreams(
+    context,
+    known,
+    options,
+  );
   const results: StreamInRun[] = [];
   const held: AccountInRun["blocked"][number][] = [];
   const settle = (result: StreamInRun): void => {
@@ -100,5 +104,13 @@ export async function storeAccount(
   const groups = streams.flatMap(({ config, cluster }) =>
     cluster?.raft_group ? [[keyOf({ account, stream: config.name }), cluster.raft_group] as const] : [],
   );
-  return { results, raftGroups: groups.slice(0, 3), present, vanished, isLoadChecked, blocked: [...blocked, ...held] };
+  return {
+    results,
+    raftGroups: groups.slice(0, 3),
+    present,
+    vanished,
+    isLoadChecked,
+    unlisted,
+    blocked: [...blocked, ...held],
+  };
 }

@@ -1,8 +1,9 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { asRelightError, type RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { listReachableStreams } from "../../jetstream/reachable-streams.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import { runningServers } from "../../jetstream/running-servers.ts";
 import { type SeenServer, seenServer } from "../../jetstream/seen-server.ts";
@@ -20,6 +21,8 @@ export interface LiveAccount {
   readonly streams: readonly StreamInfo[];
   /** Also those that do not answer. */
   readonly names: ReadonlySet<string>;
+  /** Set if the account could not be listed, so that only known streams were requested. */
+  readonly listError?: RelightError | undefined;
 }
 
 /** A few accounts tell as much as hundreds. */
@@ -41,19 +44,29 @@ export class LiveSite implements AsyncDisposable {
     this.servers = [...new Map(seen.map((server) => [server.id, server])).values()];
   }
 
-  /** Some accounts with their streams, those in `preferred` first. Throws if no account can be listed. */
-  async accounts(preferred: ReadonlySet<string>): Promise<readonly LiveAccount[]> {
+  /**
+   * Some accounts with their streams, those in `preferred` first. It has the known streams of each account. Throws if no
+   * account responds.
+   */
+  async accounts(
+    preferred: ReadonlyMap<string, readonly { readonly stream: string }[]>,
+  ): Promise<readonly LiveAccount[]> {
     this.#ways ??= this.#findWays();
     const ways = await this.#ways;
     const ordered = [...ways].sort(([a], [b]) => Number(preferred.has(b)) - Number(preferred.has(a)));
     const found: LiveAccount[] = [];
     let failure: RelightError | undefined;
     for (const [account, open] of ordered.slice(0, 2 * mostAccounts)) {
-      if (!this.#listed.has(account)) this.#listed.set(account, list(account, open));
+      const knownStreams = (preferred.get(account) ?? []).map(({ stream }) => stream);
+      if (!this.#listed.has(account)) this.#listed.set(account, list(account, open, knownStreams));
       try {
-        if (found.push(await (this.#listed.get(account) as Promise<LiveAccount>)) === mostAccounts) break;
+        const live = await (this.#listed.get(account) as Promise<LiveAccount>);
+        // The result then depends on the known streams, and the next site has other ones.
+        if (live.listError) this.#listed.delete(account);
+        if (found.push(live) === mostAccounts) break;
       } catch (error) {
         this.#context.signal?.throwIfAborted();
+        if (isRelightError(error, "STREAM_OFFLINE")) this.#listed.delete(account);
         failure ??= asRelightError(error);
       }
     }
@@ -94,13 +107,14 @@ function connectionsOf(source: SiteServers): readonly NatsConnection[] {
   return "survey" in source ? [source.system] : [source].flat().map(({ api }) => api.connection);
 }
 
-async function list(account: string, open: () => Promise<Session>): Promise<LiveAccount> {
+async function list(account: string, open: () => Promise<Session>, expected: readonly string[]): Promise<LiveAccount> {
   const session = await open();
-  const { streams, missing } = await session.api.streams();
+  const { streams, missing, listError } = await listReachableStreams(session.api, { expected });
   return {
     account,
     session,
     streams: streams.filter(({ config }) => !isTemporary({ stream: config.name })),
     names: new Set([...streams.map(({ config }) => config.name), ...missing]),
+    listError,
   };
 }

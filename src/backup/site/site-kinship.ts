@@ -54,7 +54,7 @@ export async function siteKinship(
   // A restore has made the site, and its next run may reach another server of the cluster.
   if (entries.size === 0) return { kind: "no-backups", ...(!until && (await byProcesses(repository, live))) };
   const byAccount = Map.groupBy(entries.values(), ({ account }) => account);
-  const accounts = await live.accounts(new Set(byAccount.keys()));
+  const accounts = await live.accounts(byAccount);
   const restores = until ? [] : await readRestores(repository, { after: [...entries.values()] });
   const since = restoresSince(restores);
   const restored = new Set(restores.map(keyOf));
@@ -106,7 +106,11 @@ export async function siteKinship(
   // A stream that was created again has another Raft group in the same cluster.
   const isAsked = !isSame && !until && !live.servers[0]?.peers;
   const cluster = { ...byGroups, ...(isAsked && (await byProcesses(repository, live))) };
-  return { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
+  const kinship = { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
+  // A partial list can confirm a site, but cannot rule it out.
+  const listError = accounts.find((one) => one.listError)?.listError;
+  if (listError && !isRelated(kinship) && !kinship.isSameCluster) throw listError;
+  return kinship;
 }
 
 /** With no Raft group in common, the processes that run beside the connected one can still show a known cluster. */

@@ -22,6 +22,8 @@ export interface StreamBackupOptions extends Omit<TakeOptions, "connection" | "p
 
 export interface StreamBackupResult extends Omit<BackupDescription, "backupJson"> {
   readonly directory: string;
+  /** The stream has consumers that could not be listed, so the backup may lack some. See `unlistedConsumers`. */
+  readonly mayLackConsumers?: true | undefined;
 }
 
 /**
@@ -65,7 +67,15 @@ export async function backupStream(session: Session, options: StreamBackupOption
   await writeDurably(join(staged.path, manifestName), formatManifest(manifest));
   signal?.throwIfAborted();
   await staged.commit();
-  return { directory: staged.target, manifest, movements, notes, halfMade };
+  const mayLackConsumers = taken.consumers.unlisted && before.state.consumer_count > 0;
+  return {
+    directory: staged.target,
+    manifest,
+    movements,
+    notes,
+    halfMade,
+    ...(mayLackConsumers && { mayLackConsumers }),
+  };
 }
 
 /** JavaScript numbers are not exact from 2^53 on. A stream only reaches this with a large first_seq. */

@@ -46,7 +46,7 @@ export function registerStreamBackup(parent: Command): void {
         "  relight stream backup ORDERS ./backups/orders-monday\n" +
         "  relight stream backup ORDERS ./orders --context prod --no-consumers\n" +
         "  relight stream backup ORDERS ./orders --force --json | tail -1 | jq .ok\n" +
-        "\nExit codes: 0 backed up and proven, 1 failed, 14 server or stream unreachable, 130 cancelled.\n",
+        "\nExit codes: 0 backed up and proven, 3 incomplete, 1 failed, 14 server or stream unreachable, 130 cancelled.\n",
     );
   addConnectionOptions(command).action((stream: string, directory: string, flags: BackupFlags) => {
     const { consumers, check, chunkSize, windowSize, force } = flags;
@@ -59,7 +59,7 @@ export function registerStreamBackup(parent: Command): void {
           context.showProgress();
           const request = { directory, consumers, tool, signal, onEvent, check, chunkSize, windowSize, force };
           const backup = await byBucketName(session.api, stream, (name) =>
-            backupStream(session, { ...request, stream: name }),
+            backupStream(session, { ...request, stream: name, unlistedConsumers: true }),
           );
           return {
             ...backup,
@@ -67,7 +67,7 @@ export function registerStreamBackup(parent: Command): void {
           };
         }),
       // A stream that a killed restore left incomplete makes the backup incomplete too.
-      exitCode: ({ halfMade }) => (halfMade ? ExitCode.incomplete : ExitCode.ok),
+      exitCode: ({ halfMade, mayLackConsumers }) => (halfMade || mayLackConsumers ? ExitCode.incomplete : ExitCode.ok),
       renderer: {
         ...backupEvents(),
         text: (backup) => printText(renderBackup(backup)),

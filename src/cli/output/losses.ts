@@ -24,7 +24,10 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
   for (const [code, alike] of Map.groupBy(unexpected, ({ code }) => code)) {
     // Failures may each have a cause of their own.
     const rest = code !== "failed" && alike.length > mostShown ? alike.splice(1) : [];
-    for (const one of alike) printText(`${code === "failed" ? "FAILED" : "NOTE  "}  ${nameOf(one)}: ${one.text}\n`);
+    for (const one of alike) {
+      const subject = nameOf(one) === "*" ? "" : `${nameOf(one)}: `;
+      printText(`${code === "failed" ? "FAILED" : "NOTE  "}  ${subject}${one.text}\n`);
+    }
     if (rest.length > 0) printText(`        Likewise ${shortNameList(rest.map(nameOf))}, which ${Flag.json} lists.\n`);
   }
 }

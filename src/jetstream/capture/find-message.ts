@@ -28,7 +28,7 @@ export interface FoundMessage {
 
 /**
  * Asks a stream's leader for one message, and returns undefined if it has none or cannot read it. Where the message
- * could be too large for the link, a consumer reads it without its payload.
+ * could be too large for the link, or the cluster has no meta leader, a consumer reads it without its payload.
  *
  * Throws SNAPSHOT_UNSUPPORTED if the stream allows no consumer then, and what the API and `captureStream` throw.
  */
@@ -46,17 +46,20 @@ export async function findMessage(
     return { seq, subject, timeMs: Date.parse(time), headers, payload: Buffer.from(data, "base64") };
   } catch (error) {
     if (isRelightError(error, "API_ERROR")) return undefined;
+    if (api.isMetaOutage(error) && allowsConsumer(api, info)) return findByConsumer(api, info, query);
     throw error;
   }
 }
+
+const allowsConsumer = (api: JetStreamApi, info: StreamInfo): boolean =>
+  chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true }).includes("consumer");
 
 async function findByConsumer(
   api: JetStreamApi,
   info: StreamInfo,
   { seq: from, next_by_subj: filter }: MessageQuery,
 ): Promise<FoundMessage | undefined> {
-  const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
-  if (!methods.includes("consumer")) throw tooLargeForLink(info.config.name, linkLimit(api, info), "may be");
+  if (!allowsConsumer(api, info)) throw tooLargeForLink(info.config.name, linkLimit(api, info), "may be");
   const enough = new Error("the message has arrived");
   let found: FoundMessage | undefined;
   const take: CaptureSink["take"] = (seq, time, _, headers) => {

@@ -25,7 +25,7 @@ const encoder = new TextEncoder();
 /**
  * Reads with one request to the stream's leader for each message, many at a time. It is exact on every version and for
  * every retention policy, has no side effects, and reads some ten thousand messages a second. Gaps of any size are
- * skipped.
+ * skipped. Servers refuse these requests while the cluster has no meta leader.
  */
 export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd> {
   const { api, stream, through, sink, signal, averageBytes } = range;
@@ -80,6 +80,7 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
     return { outcome: "done", next: through + 1 };
   } catch (error) {
     if (signal?.aborted && error === signal.reason) return { outcome: "interrupted", next, reason: "cancelled" };
+    if (api.isMetaOutage(error)) return { outcome: "unsuitable", next, reason: "the cluster has no meta leader" };
     if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE", "STREAM_OFFLINE")) {
       return { outcome: "interrupted", next, reason: error.message };
     }

@@ -56,6 +56,10 @@ export interface Unexpected {
 /** Whether the server has lost data that the previous backup contains. */
 export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean => losses.some((loss) => loss === code);
 
+/** Whether the run could not list an account, and backed up only its known streams. */
+export const isUnlisted = ({ code, stream }: Pick<Unexpected, "code" | "stream">): boolean =>
+  code === "incomplete" && stream === "*";
+
 export const needsUndo = (one: Pick<Unexpected, "code">): boolean => isLoss(one) || one.code === "consumer-ahead";
 
 /** The result of one run. It is written last, when all its packs are durable. */
