@@ -15,12 +15,14 @@ import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { ifWritable } from "../repository/reports/reports.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { isUnlisted } from "../repository/snapshots/snapshot.ts";
 import { countText, groupDigits, shortNameList, shortTextList } from "../text/text.ts";
 import type { AgentAccount } from "./agent-accounts.ts";
 import { backUpRound, type RoundResult } from "./backup-round.ts";
 import { partOfShard } from "./due-work.ts";
 import type { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
+import { isLeafOutage } from "./leaf-outages.ts";
 import { targetsOf } from "./named-targets.ts";
 import { request } from "./notifications/request.ts";
 import { sourceOf } from "./site-round.ts";
@@ -203,7 +205,7 @@ export class Backups {
   /** `since`: before the run, by `clock.monotonic()`. Only a run that `isWhole` can call the heartbeat. */
   async #say(backup: RepositoryBackup, since: number, { isWhole = true } = {}): Promise<boolean> {
     const { snapshot, results, failedAccounts, clockWarning, archiveWarning, postponed } = backup;
-    const { report, settings, view } = this.#context;
+    const { report, view } = this.#context;
     view.learn(snapshot);
     await this.#following?.learn(backup, since);
     if (clockWarning !== undefined && !this.#isClockWrong) report("trouble", clockWarning);
@@ -220,6 +222,7 @@ export class Backups {
       ...results.flatMap((one) =>
         one.status === "failed" ? [`${one.account}/${one.stream}: ${one.error.message}`] : [],
       ),
+      ...snapshot.unexpected.filter(isUnlisted).map(({ account, text }) => `${account}: ${text}`),
     ];
     const kib = groupDigits(Math.round(snapshot.addedBytes / 1024));
     const streams = countText(results.length, "stream");
@@ -231,18 +234,28 @@ export class Backups {
     for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);
     const more = failures.length - failuresSaid;
     if (more > 0) report("backup-failed", `and ${more} more were not backed up`);
+    if (isWhole) await this.#sendHeartbeat(backup);
+    return failures.length === 0;
+  }
+
+  /** An offline leaf node does not stop the heartbeat. The alarm for an exceeded RPO does. */
+  async #sendHeartbeat({ snapshot, results, failedAccounts }: RepositoryBackup): Promise<void> {
+    const { report, settings, view, clock } = this.#context;
+    if (settings.heartbeat === undefined) return;
+    const survey = this.#site?.surveyed?.survey;
+    const hasFailure =
+      results.some(({ status }) => status === "failed") ||
+      failedAccounts.some((one) => !isLeafOutage(view.facts, one, survey));
+    if (hasFailure || snapshot.unexpected.some(({ code }) => code !== "failed" && code !== "restarted")) return;
     // The scheduler reads the repository after each job. Only the heartbeat cannot wait for that.
-    if (failures.length > 0 || !isWhole || settings.heartbeat === undefined) return failures.length === 0;
     await view.refresh({ atOnce: true });
-    const hasStreams = settings.shard ? view.overview.total !== null : results.length > 0;
-    if (hasStreams && snapshot.unexpected.every(({ code }) => code === "restarted") && this.#isAllWell()) {
-      await request(settings.heartbeat, { method: "GET", clock: this.#context.clock }).catch(
-        ({ message, hint }: RelightError) => {
-          report("trouble", `the heartbeat did not arrive: ${message}`, hint);
-        },
-      );
-    }
-    return true;
+    // The streams may all belong to other shards, or to the offline leaf nodes of a hub that has none itself.
+    const mayStoreNothing = settings.shard !== undefined || (settings.site?.allAccounts && failedAccounts.length > 0);
+    const hasStreams = mayStoreNothing ? view.overview.total !== null : results.length > 0;
+    if (!hasStreams || !this.#isAllWell()) return;
+    await request(settings.heartbeat, { method: "GET", clock }).catch(({ message, hint }: RelightError) => {
+      report("trouble", `the heartbeat did not arrive: ${message}`, hint);
+    });
   }
 
   /** One shard calls the heartbeat for all, so the calls stop when any of them does. */

@@ -14,6 +14,8 @@ export interface FoundFaults {
   readonly failed: readonly FailedAccount[];
   /** Accounts that were not in this backup. */
   readonly untried: readonly (string | null)[];
+  /** The accounts and servers in `failed` that belong to offline leaf nodes. */
+  readonly leafOutages?: readonly string[];
 }
 
 /** No server answers. That is no fault of a part, and has the alarm of a late backup. */
@@ -33,10 +35,11 @@ const hints = {
 
 /** The faults after a backup. One that was known before keeps its words and its time. Pure. */
 export function nextFaults(before: readonly SiteFault[], found: FoundFaults, now: Date): readonly SiteFault[] {
-  const { gaps, failure, failed, untried } = found;
+  const { gaps, failure, failed, untried, leafOutages = [] } = found;
   const since = now.toISOString();
   const fault = (about: string, text: string, hint: string, more = {}): SiteFault => {
-    return { about, text, hint, since, isAccount: false, isLasting: false, ...more };
+    const ofLeaf = leafOutages.includes(about) && { isLeafOutage: true as const };
+    return { about, text, hint, since, isAccount: false, isLasting: false, ...ofLeaf, ...more };
   };
   const system = "the system account";
   if (failure && isOutage(failure)) {
@@ -61,7 +64,7 @@ export function nextFaults(before: readonly SiteFault[], found: FoundFaults, now
   return [...new Map(all.map((one) => [one.about, one])).values()]
     .map((one) => {
       const old = known.get(one.about);
-      if (old === undefined || (one.isLasting && !old.isLasting)) return one;
+      if (old === undefined || (one.isLasting && !old.isLasting) || one.isLeafOutage !== old.isLeafOutage) return one;
       return { ...old, isLasting: old.isLasting || ageOf(old.since, now) >= lastingMs };
     })
     .sort((a, b) => (a.about < b.about ? -1 : 1));

@@ -6,6 +6,7 @@ import type { SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import {
+  accountsWithStreams,
   coveredAccounts,
   type SiteFacts,
   siteFactsOf,
@@ -19,6 +20,7 @@ import { shortNameList } from "../text/text.ts";
 import type { AgentAccount } from "./agent-accounts.ts";
 import { agentLogins } from "./agent-logins.ts";
 import type { JobContext } from "./job-context.ts";
+import { isLeafOutage } from "./leaf-outages.ts";
 import { withIdentities } from "./named-targets.ts";
 import { isOutage, lastingMs, nextFaults } from "./site-faults.ts";
 import type { RoundSite } from "./site-round.ts";
@@ -87,7 +89,10 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     const { repository, view, accounts } = this.#context;
     const before = view.facts.newest["site-faults"]?.content.faults ?? [];
     const untried = accounts.all.filter((one) => !tried.includes(one)).map(({ name }) => name);
-    const found = { gaps: this.#survey?.gaps ?? [], failure: this.#failure, failed, untried };
+    const leafOutages = failed
+      .filter((one) => isLeafOutage(view.facts, one, this.#survey))
+      .map(({ account }) => account);
+    const found = { gaps: this.#survey?.gaps ?? [], failure: this.#failure, failed, untried, leafOutages };
     const faults = nextFaults(before, found, view.now);
     // Backups may be hours apart, and neither the alarm nor the page should wait for the next one.
     if (faults.some(({ isLasting }) => !isLasting)) this.looksAgainAt = this.#context.clock.monotonic() + lastingMs;
@@ -117,7 +122,10 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
       const survey = this.#survey;
       // The next look must try again if the record cannot be written.
       this.#survey = before;
-      this.#facts = siteFactsOf(await writeSiteRecord(repository, survey, view.now));
+      this.#facts = siteFactsOf(
+        await writeSiteRecord(repository, survey, view.now),
+        accountsWithStreams(view.facts.streams),
+      );
       this.#survey = survey;
       await view.refresh({ atOnce: true });
     }

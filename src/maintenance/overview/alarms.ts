@@ -1,6 +1,7 @@
 import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { ageOf } from "../../repository/snapshots/times.ts";
 import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
@@ -10,7 +11,7 @@ import type { RepositoryOverview } from "./overview.ts";
 import { questionAlarm } from "./question-alarm.ts";
 import { replicaAlarms, withoutRepeats } from "./replica-alarms.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
-import { siteAlarms } from "./site-alarms.ts";
+import { siteAlarms, siteFaults } from "./site-alarms.ts";
 import { causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
 import { accountAlarms, neverBackedUp } from "./target-alarms.ts";
 import { uncoveredAlarms } from "./uncovered-streams.ts";
@@ -62,6 +63,9 @@ export function alarmsOf(
     });
     // Its streams may be new, or belong to a shard that has not run. They have their own alarms.
     if (known.length === 0 && (facts.shards || targets.content.allAccounts) && !reason) return [];
+    // Without a backup to count from, the RPO of an offline leaf node counts from the start of the outage.
+    const outage = known.length === 0 && siteFaults(facts).find((fault) => fault.isLeafOutage && fault.about === name);
+    if (outage && ageOf(outage.since, now) <= targets.content.loseAtMostMs) return [];
     return accountAlarms({ label, name, streams, reason, facts, now, causeOf });
   });
   // If a whole account is late, one alarm is enough.

@@ -24,7 +24,7 @@ import { withPresentDamage } from "./present-damage.ts";
 import type { ReplicasReport } from "./replicas-report.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
-import { faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
+import { accountsWithStreams, faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
 import type { AlarmsReport, StoredAlarms } from "./stored-alarms.ts";
 import { readStoredAlarms, storedAlarms } from "./stored-alarms.ts";
 
@@ -302,8 +302,11 @@ export class FactReader {
     const found = await findDrills(ofDrills, covered, contentOf<RestoreDrillReport>);
     const drills = new Map([...found].map(([key, own]) => [key, streamDrills(own)]));
     const id = (await listSiteRecords(repository)).at(-1);
+    const backedUp = accountsWithStreams(streams);
     const site =
-      id === undefined ? undefined : await once<SiteFacts | undefined>(id, () => readSiteFacts(repository, id));
+      id === undefined
+        ? undefined
+        : await once<SiteFacts | undefined>(`${id} ${backedUp}`, () => readSiteFacts(repository, id, backedUp));
     const alarms = (newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "history");
     const told = new Set([...alarms, ...snapshots.flatMap(lossesOf)].map((one) => `${one.account}/${one.stream}`));
     const untold = unreleasedLosses(streams).filter((one) => isCovered(one) && !told.has(keyOf(one)));

@@ -1,11 +1,11 @@
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
-import { accountIdentity, type Site } from "../../jetstream/accounts/site.ts";
+import { accountIdentity, isLeaf, type Site, type SiteServer, splitIdentity } from "../../jetstream/accounts/site.ts";
 import { coverage, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RecordedAccount, readSiteRecord } from "../../repository/sites/site-records.ts";
 import { isUnreadable, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
-import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Failure } from "./alarm.ts";
 
 /** What the system account has seen last, as far as an overview needs it. */
@@ -13,6 +13,10 @@ export interface SiteFacts {
   readonly names: AccountNames;
   /** Each account in each JetStream domain that serves it, or did. */
   readonly identities: readonly SiteIdentity[];
+  /** The JetStream domains of the servers that are not leaf nodes. */
+  readonly hubDomains?: readonly (string | null)[];
+  /** The leaf nodes that share the system account, and have a domain of their own. */
+  readonly leafServers?: readonly Pick<SiteServer, "name" | "domain">[];
 }
 
 export interface SiteIdentity {
@@ -35,6 +39,8 @@ export interface SiteFault extends Failure {
   readonly since: string;
   /** It is more than a restart or an election. */
   readonly isLasting: boolean;
+  /** A leaf node is offline. That raises no alarm until one of its streams exceeds its RPO. */
+  readonly isLeafOutage?: true | undefined;
 }
 
 /** Stands for the account in a snapshot of a run that could not even ask which accounts there are. */
@@ -62,33 +68,54 @@ export function storedAccounts(
   return site ? site.identities.flatMap(({ identity }) => (stored.has(identity) ? identity : [])) : [...stored];
 }
 
-/** Pure. */
-export function siteFactsOf({
-  accounts,
-  servers,
-}: Pick<Site, "servers"> & { readonly accounts: readonly RecordedAccount[] }): SiteFacts {
+/** The accounts that had streams at their last backup. Pure. */
+export const accountsWithStreams = (entries: readonly StreamEntry[]): readonly string[] => [
+  ...new Set(entries.filter(({ vanishedAt }) => vanishedAt === null).map(({ account }) => account)),
+];
+
+/**
+ * `backedUp`: see {@link accountsWithStreams}. A leaf node that does not share the system account disappears from the
+ * record when it disconnects, so only its backups show that its domain exists. Pure.
+ */
+export function siteFactsOf(
+  { accounts, servers }: Pick<Site, "servers"> & { readonly accounts: readonly RecordedAccount[] },
+  backedUp: readonly string[] = [],
+): SiteFacts {
+  const backedUpById = Map.groupBy(backedUp.map(splitIdentity), ({ account }) => account);
+  const backedUpDomains = (id: string): readonly string[] =>
+    (backedUpById.get(id) ?? []).flatMap(({ domain }) => domain ?? []);
   const names = new AccountNames(accounts);
   const seen = new Set(servers.map(({ domain }) => domain));
   const identities = accounts.flatMap(({ id, name, domains, vanishedAt }) =>
     // The repository may have streams of an account that a server no longer lists.
-    [...new Set([...seen, ...domains.map(({ domain }) => domain)])].map((domain): SiteIdentity => {
-      const streams = domains.find((one) => one.domain === domain)?.streams ?? [];
-      return {
-        identity: accountIdentity(id, domain),
-        aliases: [...new Set([id, name, names.nameOf(id)])].flatMap((one) => [one, accountIdentity(one, domain)]),
-        streams: vanishedAt === undefined ? streams : [],
-        isUnseen: vanishedAt === undefined && !seen.has(domain),
-      };
-    }),
+    [...new Set([...seen, ...domains.map(({ domain }) => domain), ...(vanishedAt ? [] : backedUpDomains(id))])].map(
+      (domain): SiteIdentity => {
+        const streams = domains.find((one) => one.domain === domain)?.streams ?? [];
+        return {
+          identity: accountIdentity(id, domain),
+          aliases: [...new Set([id, name, names.nameOf(id)])].flatMap((one) => [one, accountIdentity(one, domain)]),
+          streams: vanishedAt === undefined ? streams : [],
+          isUnseen: vanishedAt === undefined && !seen.has(domain),
+        };
+      },
+    ),
   );
-  return { names, identities };
+  const hubDomains = [...new Set(servers.filter((server) => !isLeaf(server)).map(({ domain }) => domain))];
+  const leafServers = servers
+    .filter(({ domain }) => domain !== null && hubDomains.length > 0 && !hubDomains.includes(domain))
+    .map(({ name, domain }) => ({ name, domain }));
+  return { names, identities, hubDomains, leafServers };
 }
 
 /** Undefined if the record cannot be read. Accounts then keep their keys, until a backup has written it again. */
-export async function readSiteFacts(repository: Repository, id: string): Promise<SiteFacts | undefined> {
+export async function readSiteFacts(
+  repository: Repository,
+  id: string,
+  backedUp: readonly string[] = [],
+): Promise<SiteFacts | undefined> {
   try {
     const record = await readSiteRecord(repository, { id });
-    return record && siteFactsOf(record);
+    return record && siteFactsOf(record, backedUp);
   } catch (error) {
     if (isUnreadable(error)) return undefined;
     throw error;

@@ -5,6 +5,7 @@ import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
+import { isLeafAccount } from "../../../maintenance/overview/leaf-accounts.ts";
 import { isLoadAlarm } from "../../../maintenance/overview/load-alarms.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
@@ -14,6 +15,7 @@ import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-a
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
+import { isUnlisted } from "../../../repository/snapshots/snapshot.ts";
 import { dayMs } from "../../../time/duration.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { copyRows } from "./copy-rows.ts";
@@ -49,6 +51,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
 const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
 /** As when it is gone with its server. The alarm comes once its target is missed, or from the cluster's watch. */
 const unanswered = { state: "late", note: "its last backup has failed" } as const;
+const unreachable = { state: "late", note: "unreachable" } as const;
 const order = Object.keys(kinds);
 const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
 
@@ -98,10 +101,12 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     const fault = faults.get(key);
     // A backup that cannot be read is not safe, however new it is.
     const well = { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
-    const hasFailed = [key, keyOf({ ...stream, stream: "*" })].some(
-      (one) => (failedAt.get(one) ?? "") > stream.safeUntil,
-    );
-    const usual = trouble ? unreadable : hasFailed ? unanswered : well;
+    const hasFailedSince = (name: string): boolean => (failedAt.get(name) ?? "") > stream.safeUntil;
+    const hasFailed = [key, keyOf({ ...stream, stream: "*" })].some(hasFailedSince);
+    const isOfOfflineLeaf = hasFailedSince(keyOf({ ...stream, stream: "*" })) && isLeafAccount(facts, stream.account);
+    const failed = isOfOfflineLeaf ? unreachable : unanswered;
+    const current = hasFailed ? failed : well;
+    const usual = trouble ? unreadable : current;
     const cut = onlyTails.has(key) && "history not restored";
     const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null ? "deleted" : cut;
     const { state, note } = fault ? { ...kinds[fault], ...(fault === "history" && closer && { note: closer }) } : usual;
@@ -127,9 +132,12 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const withoutBackup = [...streamsWithoutBackup(facts), ...streamsLeftOut(facts)]
     .map(({ account, stream }) => keyOf({ account: nameOf(account), stream }))
     .sort();
-  const unseen = siteFaults(facts).map(({ about, isAccount, isLasting }) => {
-    return { name: isAccount ? `account ${nameOf(about)}` : about, isTold: isLasting };
-  });
+  const unseen = [
+    ...siteFaults(facts).map(({ about, isAccount, isLasting, isLeafOutage }) => {
+      return { name: isAccount ? `account ${nameOf(about)}` : about, isTold: isLasting && !isLeafOutage };
+    }),
+    ...(hasUnlistedAccount(facts) ? [{ name: "the meta leader", isTold: false }] : []),
+  ];
   const deleted = streams.length - (total?.streams ?? 0);
   const shards = shardRows(facts, overview, alarms);
   const stopped = shards.filter(({ isRunning }) => !isRunning);
@@ -137,7 +145,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .filter(({ isOverdue }) => isOverdue)
     .map(({ shard }) => ({ shard: shardText(shard), state: "wrong" as const }));
   const retired = worst || trouble ? undefined : facts.standing?.retired;
-  const failing = streams.filter(({ note }) => note === unanswered.note).map(shown);
+  const failing = streams.filter(({ note }) => note === unanswered.note || note === unreachable.note).map(shown);
   const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length + failing.length === 0;
   return {
     at,
@@ -169,6 +177,12 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     state: trouble ? "wrong" : (worst?.state ?? (isWhole || retired ? "safe" : "late")),
   };
 }
+
+/** Whether the last backup of an account could not list its streams, so that some may have no backup. */
+const hasUnlistedAccount = ({ unexpected, streams }: RepositoryFacts): boolean =>
+  unexpected
+    .filter(isUnlisted)
+    .some(({ account, at }) => !streams.some((entry) => entry.account === account && entry.takenAt > at));
 
 const ofStreamInCluster = "cluster stream ";
 
