@@ -277,6 +277,12 @@ const entries = {
     meaning: "The repository has several sites, and nothing tells which one is meant.",
     hint: hintWith`Add ${Flag.site} and a name. To see the sites: ${suggested`relight site ls`}`,
   },
+  ACCOUNT_MISMATCH: {
+    exit: ExitCode.failed,
+    meaning:
+      "The connection leads to another account or JetStream domain than the backup is from. Nothing was changed.",
+    hint: `Pass the ${Flag.context} or ${Flag.creds} of the account that you want to restore into.`,
+  },
   SITE_MISMATCH: {
     exit: ExitCode.failed,
     meaning:

@@ -12,6 +12,7 @@ import { findStreams, type StreamSelection } from "../source/select-streams.ts";
 import { shortNameList } from "../text/text.ts";
 import { openSite } from "./open-site.ts";
 import type { SiteRestoreFlags } from "./options/site-restore-options.ts";
+import { suggestAccount } from "./output/suggest.ts";
 
 /** The streams that a command restores. */
 export interface StreamsToRestore extends Pick<StreamSelection, "snapshot" | "at" | "streams"> {
@@ -39,7 +40,9 @@ export async function openAccountOf(
       hint: `Name those of one account, such as ${choices
         .slice(0, 2)
         .map((one) => shellCommand`${one}`)
-        .join(" or ")}${command.name() === "restore" ? `, or add ${Flag.allAccounts}` : ""}`,
+        .join(
+          " or ",
+        )}${command.name() === "restore" && !command.getOptionValue("allAccounts") ? `, or add ${Flag.allAccounts}` : ""}`,
     });
   }
   await using site = await openSite(command, signal);
@@ -48,6 +51,7 @@ export async function openAccountOf(
     pairs && ((await readSiteRecord(repository))?.accounts ?? [{ id: splitIdentity(account).account, name: "" }]);
   const target =
     pairs && known ? new AccountMap(pairs, known, await site.survey(signal)).placeOf(account).account : account;
+  suggestAccount(target);
   const open = (jwt?: string): Promise<Session> => site.open(target, { purpose: "restore", signal, jwt });
   // Only the JWT names the signing keys, and a server that has not loaded the account may not give it out.
   const withStoredJwt = async (error: unknown): Promise<Session> => {

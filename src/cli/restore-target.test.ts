@@ -11,6 +11,7 @@ import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
+import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 
 type Tenant = "shop" | "bank";
 
@@ -72,7 +73,10 @@ describe("a configuration with all accounts and one context for each", () => {
     const backup = await relight("backup --context shop");
     const [, printed] = /^ +relight (undo .*)$/m.exec(backup.stdout + backup.stderr) ?? [];
     assert.equal(printed, "undo BANK/PURGED", backup.stdout + backup.stderr);
-    await succeed(`${printed} --yes`);
+    const { stdout } = await succeed(`${printed} --yes`);
+    assert.match(stdout, /^Target: site \S+, account BANK$/m);
+    assert.doesNotMatch(stdout, /^Source:/m);
+    assert.match(stdout, /relight restore \S+ BANK\/PURGED --if-exists replace$/m);
     assert.deepEqual([await payloads("bank", "PURGED"), await payloads("shop", "PURGED")], [["bank"], ["shop"]]);
   });
 
@@ -89,9 +93,36 @@ describe("a configuration with all accounts and one context for each", () => {
   });
 
   it("restores into another account if --context names it", async () => {
-    await succeed("restore latest BANK/GUARDED --as COPY --context shop");
+    const { stdout } = await succeed("restore latest BANK/GUARDED --as COPY --context shop");
+    assert.match(stdout, /^Source: site \S+, account BANK\nTarget: site \S+, account SHOP$/m);
     assert.deepEqual(await payloads("shop", "COPY"), ["bank"]);
     assert.equal(await sessions.bank.api.findStream("COPY"), undefined);
+  });
+
+  it("takes --context for the first of several users if the system account is on the command line", async () => {
+    const flags = "--context shop --account-context bank --system-context sys --dry-run --json";
+    for (const extra of ["", " --all-accounts"]) {
+      const run = await succeed(`restore latest BANK/GUARDED --if-exists replace ${flags}${extra}`);
+      const [result] = summaryOf(run).streams as [{ plan: RestorePlan }];
+      assert.equal(result.plan.target?.account, "BANK");
+    }
+  });
+
+  it("refuses a connection to another account that no flag has chosen", async () => {
+    const variables = {
+      RELIGHT_CONFIG: "",
+      RELIGHT_REPOSITORY: join(home, "relight", "backups"),
+      NATS_CONTEXT: "shop",
+    };
+    for (const line of [
+      "undo BANK/GUARDED --yes",
+      "restore latest BANK/GUARDED --if-exists replace",
+      "undo BANK/GUARDED --cancel",
+    ]) {
+      const run = await pasteIntoShell(home, `relight ${line} --json`, variables);
+      assert.equal((summaryOf(run).error as { code: string }).code, "ACCOUNT_MISMATCH", line);
+    }
+    assert.deepEqual(await payloads("shop", "GUARDED"), ["shop"]);
   });
 
   it("undoes in the named account although the shell has exported another context", async () => {

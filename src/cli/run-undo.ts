@@ -8,6 +8,7 @@ import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
+import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { accidentText, toldAccident } from "../restore/choose/accident.ts";
@@ -21,11 +22,13 @@ import { cancelUndo } from "../restore/merge/cancel-undo.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
 import { awaitWorkersOf, restoreSources } from "../restore/restore-sources.ts";
+import { requireTargetAccount } from "../restore/target/check-account.ts";
 import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
 import { engineOptions } from "./engine-options.ts";
+import { accountChoiceOf } from "./options/account-choice.ts";
 import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import { printMessage } from "./output/print-text.ts";
@@ -123,7 +126,7 @@ export async function undoStream(
 
 /** `relight undo <stream> --cancel`. Throws what `cancelUndo` throws. */
 export async function cancelStream(
-  { session, signal }: SessionContext,
+  { command, session, signal }: SessionContext,
   repository: Repository,
   name: string,
   { dryRun = false }: UndoFlags,
@@ -133,6 +136,15 @@ export async function cancelStream(
   const onNotice = (event: StreamRestoreEvent): void =>
     void (event.kind === "notice" && printMessage(`${event.text}\n`));
   await using log = new RestoreLog(session, { repository });
+  if (name !== stream) {
+    const [key = name] = await withAccountKeys(repository, [name]);
+    const accounts = { source: key.slice(0, -stream.length - 1), connected: await log.account() };
+    await requireTargetAccount(repository, {
+      ...accounts,
+      accountChoice: accountChoiceOf(command),
+      changesStreams: true,
+    });
+  }
   const cancelled = await cancelUndo({ signal, onEvent: onNotice }, session, stream, { openJournal, log, dryRun });
   return {
     kind: "cancelled",

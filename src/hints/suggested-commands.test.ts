@@ -12,7 +12,25 @@ it("a command for a stream of one account never gets the connection of another",
   const asked = "--context <context of account SHOP>";
   assert.match(forAccount(ofDirectory, plain, "SHOP"), /merge --context first$/);
   assert.equal(forAccount(ofDirectory, withKeys, "SHOP"), `relight stream restore ./orders --if-exists merge ${asked}`);
-  assert.ok(forAccount(beside, withUsers, "SHOP").endsWith(`side-by-side ${asked} -r repo`));
+  assert.match(forAccount(beside, withUsers, "SHOP"), /side-by-side -r repo --context first --all-accounts .* shop$/);
   assert.match(forAccount(beside, withKeys, "SHOP"), /side-by-side -r repo --context first --signing-keys keys$/);
   assert.match(forAccount(suggested`relight undo SHOP/ORDERS`, withUsers, "SHOP"), /--all-accounts .* shop$/);
+});
+
+it("a command that follows a restore in one of several accounts names that account", () => {
+  const configured = { repository: [], connection: [], account: "APP@edge" };
+  const completed = [
+    suggested`relight restore 1 ORDERS --if-exists replace`,
+    suggested`relight undo ORDERS`,
+    suggested`relight undo SHOP/ORDERS`,
+    suggested`relight restore latest --if-exists merge`,
+    suggested`relight stream restore ./orders`,
+  ].map((command) => forAccount(command, configured));
+  assert.deepEqual(completed, [
+    "relight restore 1 APP@edge/ORDERS --if-exists replace",
+    "relight undo APP@edge/ORDERS",
+    "relight undo SHOP/ORDERS",
+    "relight restore latest --if-exists merge",
+    "relight stream restore ./orders --context <context of account APP@edge>",
+  ]);
 });

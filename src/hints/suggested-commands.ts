@@ -13,6 +13,8 @@ export interface Whereabouts {
   readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The flags that open accounts through the system account. */
   readonly site?: readonly string[] | undefined;
+  /** The account that the command has opened by name. A stream without it could be that of any account. */
+  readonly account?: string | undefined;
   /** The values of `--site` and `--to-site`. */
   readonly siteName?: string | undefined;
   readonly toSiteName?: string | undefined;
@@ -80,24 +82,40 @@ export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): 
 }
 
 /**
- * Completes a command that changes a stream of `account`. The flags of a site lead to that account only for some
- * commands. For the others the person has to name its user: with the first one, they would change another account. Pure.
+ * Completes a command that changes a stream of `account`. The restore of a directory cannot open an account by name, so
+ * the operator has to supply its context: with the first user, it would change another account. Pure.
  */
-export function forAccount(command: SuggestedCommand, whereabouts: Whereabouts, account: string | undefined): string {
-  const { site = [] } = whereabouts;
+export function forAccount(command: SuggestedCommand, whereabouts: Whereabouts, account = whereabouts.account): string {
   const { words } = command;
-  const isRefused = ["replace", "side-by-side"].includes(words[words.indexOf(Flag.ifExists) + 1] ?? "");
-  if (site.length === 0 || (words[1] !== "stream" && (!isRefused || hasWayIn(site))))
-    return withWhereabouts([command], whereabouts);
+  const hasSeveralAccounts = (whereabouts.site ?? []).length > 0 || whereabouts.account !== undefined;
+  if (!hasSeveralAccounts || words[1] !== "stream") return withWhereabouts([command], whereabouts);
   const context = [Flag.context, `<context of ${account ? `account ${account}` : "its account"}>`];
   return withWhereabouts([{ ...command, words: [...words, ...context] }], { ...whereabouts, site: [] });
 }
 
 /** Whether the flags of a site can open one account by its name. */
-export const hasWayIn = (site: readonly string[]): boolean =>
+const hasWayIn = (site: readonly string[]): boolean =>
   site.includes(Flag.signingKeys) || site.includes(Flag.credentialsCommand);
 
-function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
+/** The index of the first stream in an undo or a restore. Undefined if it names none. */
+function streamIndex(words: readonly string[]): number | undefined {
+  const index = { undo: 2, restore: 3 }[words[1] ?? ""];
+  const isNamed = index !== undefined && words.length > index && !words.slice(2, index + 1).some(isFlag);
+  return isNamed ? index : undefined;
+}
+
+const isFlag = (word: string): boolean => word.startsWith("-");
+
+function withAccount(words: readonly string[], account: string | undefined): readonly string[] {
+  const index = streamIndex(words);
+  if (account === undefined || index === undefined || words[index]?.includes("/")) return words;
+  const [prefix] = suggested`${`${account}/`}`.words;
+  return words.with(index, `${prefix}${words[index]}`);
+}
+
+function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
+  const { behind } = command;
+  const words = withAccount(command.words, whereabouts.account);
   const { repository, connection, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
@@ -144,8 +162,7 @@ function flagGroups(words: readonly string[]): readonly (readonly [string, ...st
 
 /** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */
 function siteWordsFor(words: readonly string[], site: readonly string[]): readonly string[] {
-  const stream = words[1] === "undo" ? words[2] : words[1] === "restore" ? words[3] : undefined;
-  const isForOne = stream !== undefined && !stream.startsWith("-");
+  const isForOne = streamIndex(words) !== undefined;
   const rest = site.filter((word) => word !== Flag.allAccounts);
   if (site.length === 0 || words.includes(Flag.allAccounts) || (hasWayIn(site) && isForOne)) return rest;
   return [Flag.allAccounts, ...rest];

@@ -226,6 +226,8 @@ export class BackupRepository {
     const results = await restoreStreams(session, {
       ...(await optionsToRestore(repository, chosen)),
       choices: { ...chosen.choices, ifExists: "fail", as },
+      accountChoice: "flag",
+      logins: async () => ({ users: [{ label: "server", settings: () => resolveConnectionSettings(server) }] }),
       tool,
       signal,
       onUnrecorded: (text) => onWarning?.({ stream: states[0]?.entry.stream ?? "", text }),

@@ -11,6 +11,7 @@ import { accountTarget, type RecordRequest, RunRecord, type RunWords } from "./j
 import { StreamJournal } from "./journal/stream-journal.ts";
 import type { Choices } from "./plan/choices.ts";
 import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
+import type { Addresses } from "./plan/stream-address.ts";
 import { type RestoreStreamsOptions, restoreWithoutWaiting, type StreamRestoreResult } from "./restore-streams.ts";
 
 /** It is known which run this is. `finished`: how many streams the earlier one has restored, if that is known. */
@@ -33,13 +34,18 @@ export type RestoreEvent =
   | ProgressEvent
   /** `isJob`: several streams are restored, so the progress of all says more than that of each. */
   | { readonly kind: "starting"; readonly isJob: boolean; readonly streams: number }
+  /** Where the streams go. It precedes their plans and results. */
+  | { readonly kind: "targets"; readonly targets: readonly Addresses[] }
   /** A merge is about to ask whether it may carry these out. */
   | { readonly kind: "asking"; readonly plans: readonly RestorePlan[] }
   | { readonly kind: "stream"; readonly event: StreamRestoreEvent }
   | { readonly kind: "result"; readonly result: StreamRestoreResult };
 
 export interface SourcesRequest
-  extends Omit<RestoreStreamsOptions, "signal" | "clock" | "onEvent" | "onProgress" | "onResult" | "onUnrecorded"> {
+  extends Omit<
+    RestoreStreamsOptions,
+    "signal" | "clock" | "onEvent" | "onProgress" | "onResult" | "onUnrecorded" | "onTargets"
+  > {
   /** What the patterns of `choices.first` call the account of the streams. */
   readonly account?: string | undefined;
   /** How many streams the whole restore has, if other calls or shards restore some of them. */
@@ -75,6 +81,7 @@ export async function restoreSources(
       return (await agree?.(plans)) ?? true;
     },
     onEvent: (event) => onEvent({ kind: "stream", event }),
+    onTargets: (targets) => onEvent({ kind: "targets", targets }),
     onProgress: (progress) => onEvent({ kind: "progress", progress }),
     onResult: (opened) => whenWorkersSeen(opened, (result) => onEvent({ kind: "result", result })),
     onUnrecorded: (warning) => onEvent({ kind: "unrecorded", warning }),

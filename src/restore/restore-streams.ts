@@ -1,4 +1,5 @@
 import { RelightError } from "../errors.ts";
+import { SessionsByIdentity } from "../jetstream/accounts/sessions-by-identity.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
@@ -18,6 +19,8 @@ import { settleMqtt } from "./mqtt/settle-mqtt.ts";
 import { withMqttCheck } from "./mqtt/with-mqtt-check.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import { attachLeftSources } from "./send/copies/continue-copies.ts";
+import { findRelatives } from "./target/find-relatives.ts";
+import { checkAccounts, resolveTargets } from "./target/observe-targets.ts";
 
 export type { StreamRestoreResult };
 
@@ -31,7 +34,7 @@ export interface RestoreStreamsOptions extends RunOptions {
  * is usable from then on. Each has its own result; a failure does not stop the others, a cancellation does. It ends
  * when the workers of swapped streams are back.
  *
- * Throws USAGE, LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
+ * Throws USAGE, ACCOUNT_MISMATCH, LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
  */
 export async function restoreStreams(session: Session, options: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
   const onResult = (result: StreamRestoreResult): void => whenWorkersSeen(result, (seen) => options.onResult?.(seen));
@@ -51,6 +54,7 @@ export async function restoreWithoutWaiting(
   await using opened = new ResourceStack();
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
   const job = opened.use(new RestoreJob(session, options));
+  await checkAccounts(job, sources);
   // Before the notes are read: those of a restore that still runs are no sign of a kill.
   const names = namesOnServer(options);
   await job.lock?.take(names);
@@ -59,12 +63,18 @@ export async function restoreWithoutWaiting(
   // Before the streams are looked at: against a later backup, they would seem to have gone back.
   const backups = choices.dryRun ? undefined : await readKnownBackups(job, sources);
   const seen = shared.target ?? (await observeTarget(session));
-  const target = choices.dryRun ? seen : await attachLeftSources(session.api, seen);
+  const resolved = await resolveTargets(job, sources, seen);
+  const otherAccounts = opened.use(new SessionsByIdentity(job.context, options.logins));
+  const elsewhere = shared.elsewhere ?? (await findRelatives(job, new Set(resolved.keys()), otherAccounts));
+  for (const [name, one] of resolved)
+    resolved.set(name, { ...one, warnings: [...one.warnings, ...(elsewhere?.warnings.get(name) ?? [])] });
+  options.onTargets?.([...resolved.values()]);
+  const target = { ...(choices.dryRun ? seen : await attachLeftSources(session.api, seen)), resolved };
   job.review = backups && new LossCheck(job, backups, target);
   const started = await withStarts(sources, target, { ...choices, signal: options.signal });
   opened.defer(async () => void (await Promise.all(started.map((source) => source.close()))));
   const allowed = await refuseNotLoaded(job, { sources: started, pending, target });
-  const ground = { sources: await settleMqtt(job, { sources: allowed, pending, target }), pending, target };
+  const ground = { sources: await settleMqtt(job, { sources: allowed, pending, target }), pending, target, elsewhere };
 
   const works =
     choices.ifExists === "merge"

@@ -9,7 +9,10 @@ import { exitCodeOf } from "./exit-code-of.ts";
 import type { RefusalJson } from "./restore-plan-json.ts";
 
 export type SiteResultJson = Result<
-  Pick<SiteStreamResult, "key" | "account" | "stream" | "name" | "status" | "messages" | "notes"> & {
+  Pick<
+    SiteStreamResult,
+    "key" | "account" | "stream" | "name" | "target" | "source" | "status" | "messages" | "notes"
+  > & {
     readonly error?: ErrorJson | undefined;
     /** The held snapshot that has the stream as it was before a merge. */
     readonly safety_snapshot?: string | undefined;
@@ -51,12 +54,14 @@ export interface RestoredSiteJson {
 }
 
 export function siteResultJson(result: SiteStreamResult): SiteResultJson {
-  const { key, account, stream, name, status, messages, notes, error, safetySnapshot } = result;
+  const { key, account, stream, name, target, source, status, messages, notes, error, safetySnapshot } = result;
   return {
     key,
     account,
     stream,
     name,
+    target,
+    source,
     status,
     messages,
     notes,

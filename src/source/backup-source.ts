@@ -45,6 +45,8 @@ export interface BackupDescription {
   readonly config: StreamConfig;
   /** When the stream was created; RFC 3339. */
   readonly created: string | undefined;
+  /** The cluster that had the stream. Undefined for a single server, or if the backup does not record it. */
+  readonly cluster?: string | undefined;
   /** The version of the server that was backed up. */
   readonly serverVersion?: string | undefined;
   /** What the backup says of itself. Only reading it shows whether that is true. */

@@ -51,6 +51,7 @@ export class DirectorySource implements BackupSource {
       config,
       facts,
       created: facts.inside?.created ?? manifest?.created ?? stored.created,
+      cluster: manifest?.cluster,
       serverVersion: manifest?.server?.version,
       storedBytes: stored.archiveBytes,
       warnings: [],

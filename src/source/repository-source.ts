@@ -123,6 +123,7 @@ export class RepositorySource implements BackupSource {
     return {
       config: this.state.config ?? record.config,
       created: record.created || undefined,
+      cluster: record.cluster,
       facts: factsOfSequences(live, said, consumers),
       live,
       storedBytes: reader.storedBytesFrom(this.firstSequence),

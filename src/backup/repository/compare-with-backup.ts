@@ -101,8 +101,10 @@ function stableFields(info: ConsumerInfo): ConsumerInfo {
 const countedFields = ["messages", "bytes", "first_seq", "last_seq", "num_deleted", "consumer_count"] as const;
 
 /** Compares only fields that the list of streams has too. */
-const isSameStream = ({ created, config, state }: StreamRecord, now: StreamInfo): boolean =>
+const isSameStream = ({ created, cluster, config, state }: StreamRecord, now: StreamInfo): boolean =>
   created === now.created &&
+  // A restore returns the stream to the cluster in its record.
+  (cluster === undefined || !now.cluster?.name || cluster === now.cluster.name) &&
   // After a crash, other messages can fill the same sequences and give the same counts.
   state.last_ts === now.state.last_ts &&
   countedFields.every((field) => (state[field] ?? 0) === (now.state[field] ?? 0)) &&

@@ -63,6 +63,7 @@ export function buildManifest(input: ManifestInput): Manifest {
       leader: leader || undefined,
       domain: session.apiOptions.domain || undefined,
     },
+    cluster: before.cluster?.name || undefined,
     archive: { ...archive, format: report.format },
     files: [archive, backupJsonFile(input.backupJson)],
     config: received.config,

@@ -29,6 +29,7 @@ import { usesSite } from "../options/site-options.ts";
 import {
   addSiteRestoreOptions,
   checkSiteRestoreFlags,
+  restoresSite,
   type SiteRestoreFlags,
 } from "../options/site-restore-options.ts";
 import { streamInRepository } from "../options/values.ts";
@@ -100,7 +101,7 @@ export function registerRepositoryRestore(parent: Command): void {
       const { dryRun = false, whatFits = false } = flags;
       const named = { snapshot, typed: command.args[0] ?? snapshot, streams };
       const settings = { validate: () => checkFlags(command, flags), printsMoments: true };
-      return flags.allAccounts
+      return restoresSite(command)
         ? performCommand(command, {
             ...settings,
             call: (context) => restoreAll(context, named, flags),

@@ -79,6 +79,7 @@ export function registerWeb(parent: Command): void {
           tool,
           repositoryOptions: repositoryWords({ ...place, asOf }),
           openAccount: (account) => openAccount(command, account, signal),
+          logins: async () => (await import("../logins-of.ts")).loginsOf(command),
           openCluster: () => connectCluster(command, signal),
           connectionOptions: (to) => {
             if (to === "cluster") return [...connection, ...(allAccounts ? site : further)];

@@ -7,8 +7,8 @@ import { optionWords } from "../../hints/suggested-commands.ts";
 import { nameList } from "../../text/text.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
-
 import { openRepository } from "./open-sites.ts";
+import { accountIn, argumentOf, streamArguments } from "./stream-arguments.ts";
 
 /** What a server says of an account in the file. */
 interface Asked {
@@ -48,21 +48,6 @@ export async function chooseAccount(command: Command, accounts: readonly Account
     hint: `Name the connection that the streams are to be restored through, with ${Flag.context} or with ${Flag.server} and its credentials.`,
   });
 }
-
-const streamArguments = (command: Command): readonly string[] => [argumentOf(command, /^streams?$/) ?? []].flat();
-
-/** Whether the command has stream arguments, and each includes its account. */
-export function streamsNameAccount(command: Command): boolean {
-  const streams = streamArguments(command);
-  return streams.length > 0 && streams.every((name) => accountIn(name) !== undefined);
-}
-
-function argumentOf(command: Command, name: RegExp): string | readonly string[] | undefined {
-  return command.processedArgs[command.registeredArguments.findIndex((argument) => name.test(argument.name()))];
-}
-
-/** "APP" of "APP/ORDERS"; undefined without an account, or for a pattern of accounts. */
-const accountIn = (name: string): string | undefined => /^([^*]*)\//.exec(name)?.[1];
 
 /** The repository decides, because a stream that was deleted may still have a namesake in another account. */
 async function ownersOf(command: Command, streams: readonly string[]): Promise<readonly string[]> {

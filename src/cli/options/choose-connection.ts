@@ -3,7 +3,7 @@ import { type AccountSettings, withoutUsers } from "../../agent/configuration/ac
 import type { Connections, SiteSettings } from "../../agent/configuration/site.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import type { FurtherAccountFlags, SystemFlags } from "../../jetstream/connection/resolve-system-settings.ts";
-import type { AccountScope, SiteFlags } from "./site-options.ts";
+import { type AccountScope, isRestore, type SiteFlags } from "./site-options.ts";
 
 /** What a command accepts, and what it was given. */
 export interface ConnectionRequest {
@@ -237,8 +237,6 @@ class Overrides {
     return withoutKeys(connection, Object.keys(this.values));
   }
 }
-
-const isRestore = (scope: AccountScope | undefined): boolean => scope === "restore" || scope === "undo";
 
 const hasAny = (flags: object): boolean => Object.values(flags).some(Boolean);
 

@@ -5,7 +5,7 @@ import { readConnections } from "../../agent/configuration/for-commands.ts";
 import type { Connections } from "../../agent/configuration/site.ts";
 import { loadContext, selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { chooseAccount, streamsNameAccount } from "./choose-account.ts";
+import { chooseAccount } from "./choose-account.ts";
 import {
   type ConfiguredConnections,
   type ConnectionChoice,
@@ -17,6 +17,7 @@ import {
 import { hasOption, markConfigured, setConfigured } from "./configured-options.ts";
 import { accountFlags, connectionFromVariables, systemFlags, typedConnection } from "./connection-options.ts";
 import { accountScope, siteFlags } from "./site-options.ts";
+import { streamsNameAccount } from "./stream-arguments.ts";
 
 export interface ConfiguredConnection extends Pick<ConnectionChoice, "isOwnServer" | "usesAllAccounts"> {
   /** What the command takes from the configuration, for the operator. */

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { hasOption } from "./configured-options.ts";
+import { hasOption, withoutConfigured } from "./configured-options.ts";
 import { addAccountOptions, addSystemOptions, systemFlags } from "./connection-options.ts";
 import { addFlags } from "./flag-option.ts";
+import { streamsNameAccount } from "./stream-arguments.ts";
 
 export interface SiteFlags {
   readonly allAccounts?: boolean | undefined;
@@ -19,6 +20,8 @@ export interface SiteFlags {
  * - `on-request`: it works on every account only with `--all-accounts`.
  */
 export type AccountScope = "all-accounts" | "restore" | "undo" | "on-request";
+
+export const isRestore = (scope: AccountScope | undefined): boolean => scope === "restore" || scope === "undo";
 
 const scopes = new WeakMap<Command, AccountScope>();
 
@@ -45,8 +48,12 @@ export function siteFlags(command: Command): SiteFlags {
 }
 
 /** Whether accounts are opened through the system account. One stream needs no `--all-accounts` for that. */
-export const usesSite = (command: Command): boolean =>
-  command.getOptionValue("viaSystemAccount") === true || Object.values(siteFlags(command)).some(Boolean);
+export function usesSite(command: Command): boolean {
+  if (command.getOptionValue("viaSystemAccount") || Object.values(siteFlags(command)).some(Boolean)) return true;
+  // Beside the flags of other accounts, --context names only the first user, and not the target of BANK/EVENTS.
+  const typed = withoutConfigured(command, { ...systemFlags(command) });
+  return isRestore(accountScope(command)) && Object.values(typed).some(Boolean) && streamsNameAccount(command);
+}
 
 /** Throws USAGE if the system account is missing. `isWhole`: the command has no use for these flags in one account. */
 export function checkSiteFlags(command: Command, { isWhole = false } = {}): void {

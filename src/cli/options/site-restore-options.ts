@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { addFlags } from "./flag-option.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "./site-options.ts";
+import { streamsNameAccount } from "./stream-arguments.ts";
 import { typedOptions } from "./typed-options.ts";
 
 export interface SiteRestoreFlags {
@@ -31,7 +32,7 @@ const forOneAccount = [
 /** Throws USAGE. */
 export function checkSiteRestoreFlags(command: Command): void {
   checkSiteFlags(command);
-  const { allAccounts, whatFits, mapAccount, ifExists } = command.opts<SiteRestoreFlags & { ifExists: string }>();
+  const { allAccounts, whatFits, mapAccount } = command.opts<SiteRestoreFlags>();
   if (!allAccounts) {
     if (whatFits) throw new RelightError("USAGE", `${Flag.whatFits} needs ${Flag.allAccounts}`);
     if (mapAccount && !usesSite(command)) {
@@ -41,11 +42,25 @@ export function checkSiteRestoreFlags(command: Command): void {
     }
     return;
   }
-  const typed = typedOptions().map(({ option }) => option.long ?? "");
-  const mode = ifExists === "replace" || ifExists === "side-by-side" ? `${Flag.ifExists} ${ifExists}` : undefined;
-  const flag = mode ?? typed.find((long) => forOneAccount.includes(long));
+  const flag = singleAccountFlag(command);
   if (flag === undefined) return;
-  throw new RelightError("USAGE", `${flag} cannot be combined with ${Flag.allAccounts}`, {
-    hint: `Leave out ${Flag.allAccounts}, and name the streams of one account, as in SHOP/ORDERS.`,
-  });
+  if (!streamsNameAccount(command)) {
+    throw new RelightError("USAGE", `${flag} cannot be combined with ${Flag.allAccounts}`, {
+      hint: "Name the streams of one account, as in SHOP/ORDERS.",
+    });
+  }
+  if (whatFits) throw new RelightError("USAGE", `${flag} cannot be combined with ${Flag.whatFits}`);
+}
+
+/**
+ * Whether `restore` plans the whole site. With a flag that only the restore of one account has, `--all-accounts` just
+ * opens that account by name.
+ */
+export const restoresSite = (command: Command): boolean =>
+  Boolean(command.getOptionValue("allAccounts")) && singleAccountFlag(command) === undefined;
+
+function singleAccountFlag(command: Command): string | undefined {
+  const ifExists = command.getOptionValue("ifExists");
+  if (ifExists === "replace" || ifExists === "side-by-side") return `${Flag.ifExists} ${ifExists}`;
+  return typedOptions().find(({ option }) => forOneAccount.includes(option.long ?? ""))?.option.long;
 }

@@ -4,6 +4,7 @@ import type { Times } from "../../restore/journal/run-place.ts";
 import { keysPlanText } from "../../restore/merge/report/keys-report.ts";
 import { mergePlanText } from "../../restore/merge/report/merge-report.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
+import { addressLines } from "../../restore/plan/stream-address.ts";
 import type { ProgressEvent, RecordEvent } from "../../restore/restore-sources.ts";
 import type { JoinEvent, RunEvent } from "../../restore/site/join-run.ts";
 import type { AccountEvent } from "../../restore/site/restore-account.ts";
@@ -46,6 +47,9 @@ export function restoreEvents(
         case "stream":
           if (!isJob || toldInJobs.includes(event.event.kind)) printStreamEvent(event.event, screen);
           break;
+        case "targets":
+          for (const line of addressLines(event.targets)) printText(`${line}\n`);
+          return;
         case "asking":
           for (const plan of event.plans) {
             if (plan.merge) printText(mergePlanText(plan, plan.merge));

@@ -13,7 +13,7 @@ import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
 import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";
-import { suggest, suggestInAccount } from "./suggest.ts";
+import { suggest, suggestFor } from "./suggest.ts";
 
 /** Prints one stream's result: data to stdout, errors to stderr. Its warnings follow in {@link printRestoreWarnings}. */
 export function printRestoreResult(result: StreamRestoreResult): void {
@@ -98,7 +98,7 @@ function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestor
   const command = safetySnapshot
     ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace`
     : safety && suggested`relight stream restore ${safety} --if-exists replace`;
-  if (command) printText(`${suggestInAccount("  To go back to it, without what has come since", command)}\n`);
+  if (command) printText(`  To go back to it, without what has come since: ${suggestFor(command)}\n`);
 }
 
 function printRelease(snapshot: string | undefined): void {

@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { secondsText, type TailPlan, wholeText } from "../../restore/plan/plan-tail.ts";
+import { addressLines, type StreamAddress } from "../../restore/plan/stream-address.ts";
 import type { RestoredSite } from "../../restore/site/restored-site.ts";
 import {
   type DomainRoom,
@@ -32,6 +33,7 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
   return [
+    siteLines(plan),
     `The site ${!plan.fits ? "cannot hold it all" : refusals.length > 0 ? "can hold all that is not refused below" : "can hold it all"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
     listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
@@ -48,6 +50,16 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
   ]
     .filter((part) => part !== "")
     .join("\n");
+}
+
+/** The table has the accounts, domains and clusters. */
+function siteLines({ streams }: SitePlan): string {
+  const siteOnly = (address: StreamAddress | undefined): StreamAddress | undefined =>
+    address?.site ? { ...address, account: null, domain: null, cluster: null } : undefined;
+  const sites = streams.map(({ target, source }) => ({ target: siteOnly(target), source: siteOnly(source) }));
+  return addressLines(sites)
+    .map((line) => `${line}\n`)
+    .join("");
 }
 
 function roomText({ domain, servers, file, memory }: DomainRoom, isNamed: boolean): string {
@@ -100,19 +112,30 @@ const sum = (streams: readonly PlannedStream[], field: "messages" | "bytes"): nu
   streams.reduce((all, one) => all + one[field], 0);
 
 function accountTable({ streams }: SitePlan, isWhole: boolean): string {
-  const accounts = [...Map.groupBy(streams.filter(isSent), ({ name, stream }) => name.slice(0, -stream.length - 1))];
-  if (accounts.length === 0) return "";
-  if (accounts.length > shown.accounts && !isWhole)
-    return `${Flag.dryRun} lists the ${groupDigits(accounts.length)} accounts with streams.\n`;
-  const rows = accounts
+  const sent = streams.filter(isSent);
+  const accountOf = ({ name, stream }: PlannedStream): string => name.slice(0, -stream.length - 1);
+  const accounts = new Set(sent.map(accountOf)).size;
+  if (accounts === 0) return "";
+  if (accounts > shown.accounts && !isWhole)
+    return `${Flag.dryRun} lists the ${groupDigits(accounts)} accounts with streams.\n`;
+  const clusterOf = ({ target }: PlannedStream): string => target?.cluster ?? "";
+  const sourceOf = ({ source, target }: PlannedStream): string =>
+    source && source.account !== target?.account ? (source.account ?? "") : "";
+  const columns = [
+    { title: "Account", cell: accountOf },
+    ...(sent.some(clusterOf) ? [{ title: "Cluster", cell: clusterOf }] : []),
+    ...(sent.some(sourceOf) ? [{ title: "Source account", cell: sourceOf }] : []),
+  ];
+  const cellsOf = (stream: PlannedStream): string[] => columns.map(({ cell }) => cell(stream));
+  const rows = [...Map.groupBy(sent, (stream) => cellsOf(stream).join(" "))]
     .sort(([a], [b]) => a.localeCompare(b))
-    .map(([name, own]) => [
-      name,
-      groupDigits(own.length),
-      groupDigits(sum(own, "messages")),
-      formatBytes(sum(own, "bytes")),
+    .map(([, group]) => [
+      ...cellsOf(group[0] as PlannedStream),
+      groupDigits(group.length),
+      groupDigits(sum(group, "messages")),
+      formatBytes(sum(group, "bytes")),
     ]);
-  return renderTable(["Account", "Streams", "Messages", "Size"], rows);
+  return renderTable([...columns.map(({ title }) => title), "Streams", "Messages", "Size"], rows);
 }
 
 const isUncut = (tail: TailPlan | undefined): tail is TailPlan =>

@@ -1,5 +1,5 @@
 import { accountIdentity, type SiteAccount, splitIdentity } from "../../jetstream/accounts/site.ts";
-import { OriginFinder } from "../../restore/site/find-origins.ts";
+import { OriginFinder } from "../../restore/target/find-origins.ts";
 import type { ObservedAccount, ObservedStream, StreamOrigin } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 

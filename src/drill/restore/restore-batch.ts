@@ -31,7 +31,7 @@ export async function restoreBatch(
   const options = { version: session.api.serverVersion, liftMaxAge };
   const backups = new Map(batch.map((planned) => [planned.record.stream, new DrilledBackup(planned, options)]));
   const sources = [...backups.values()].map((one) => one.wrap(new RepositorySource(repository, one.planned.state)));
-  const common = { sources, tool, signal: context.signal };
+  const common = { sources, tool, signal: context.signal, accountChoice: "flag" } as const;
   const choices = { ifExists: "fail", parallel: 1, liftInactiveThreshold: true } as const;
   const [first] = backups.values();
   const firstSequence = first?.planned.firstSequence;

@@ -49,6 +49,8 @@ export interface Manifest {
   /** Absent, like `server`, if the source of an edited backup did not have it. */
   readonly created?: string | undefined;
   readonly server?: ManifestServer | undefined;
+  /** The cluster that had the stream. In a supercluster, `server` may be in another one. */
+  readonly cluster?: string | undefined;
   readonly archive: ManifestFile & { readonly format: "v1" | "v2" };
   /** Every file of the directory but the manifest. @minItems 2 */
   readonly files: readonly ManifestFile[];

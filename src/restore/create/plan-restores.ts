@@ -36,8 +36,8 @@ const largeBytes = 8 * 1024 * 1024;
 
 /** Plans the streams of a job that creates, skips or replaces them. Throws CANCELLED. */
 export async function planRestores(job: RestoreJob, ground: Ground): Promise<Work> {
-  const { session, choices, context, journal, elsewhere } = job;
-  const { sources, pending } = ground;
+  const { session, choices, context, journal } = job;
+  const { sources, pending, elsewhere } = ground;
   const onFailure = (stream: string, thrown: unknown): void => {
     const error = known(thrown, context.signal);
     if (error.code === "CANCELLED") throw error;

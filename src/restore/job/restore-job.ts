@@ -56,7 +56,6 @@ export class RestoreJob implements AsyncDisposable {
   /** See {@link SharedByCalls}. */
   readonly journal: SharedByCalls["journal"];
   readonly mergeSafety: SharedByCalls["mergeSafety"];
-  readonly elsewhere: SharedByCalls["elsewhere"];
   readonly restored: Map<string, number>;
   /** Other calls write into the same log. */
   readonly sharesLog: boolean;
@@ -102,7 +101,6 @@ export class RestoreJob implements AsyncDisposable {
     this.restored = shared.restored ?? new Map();
     this.journal = shared.journal;
     this.mergeSafety = shared.mergeSafety;
-    this.elsewhere = shared.elsewhere;
   }
 
   settle(given: StreamRestoreResult): void {
@@ -226,4 +224,5 @@ export interface Ground {
   readonly sources: readonly BackupSource[];
   readonly target: RestoreTarget;
   readonly pending: PendingRestores;
+  readonly elsewhere?: SharedByCalls["elsewhere"];
 }

@@ -1,3 +1,4 @@
+import type { Logins } from "../../jetstream/accounts/logins.ts";
 import type { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -8,6 +9,7 @@ import type { StreamJournal } from "../journal/stream-journal.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { Addresses } from "../plan/stream-address.ts";
 import type { SendOptions } from "../send/send-archive.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import type { JobProgress } from "./job-meter.ts";
@@ -37,6 +39,12 @@ export interface SharedByCalls {
   readonly pending?: PendingRestores | undefined;
 }
 
+/**
+ * What has chosen the account of the connection. `flag`: the operator or the calling program has named it for this
+ * restore. `variable`: the environment, which may have been set for other work. `default`: anything else.
+ */
+export type AccountChoice = "flag" | "variable" | "default";
+
 export interface RunOptions
   extends Context,
     LogOptions,
@@ -46,7 +54,13 @@ export interface RunOptions
   readonly shared?: SharedByCalls | undefined;
   /** The repository that the backups are from. Its `target` gets the record, safety snapshots and the notes of a merge. */
   readonly repository?: Repository | undefined;
+  /** Decides whether a backup may go into another account than its own. Default: "default". */
+  readonly accountChoice?: AccountChoice | undefined;
+  /** Used to reach mirrors and sources in other accounts and domains, unless `shared.elsewhere` has them. */
+  readonly logins?: (() => Promise<Logins>) | undefined;
   readonly tool: string;
+  /** Called once, before any stream is planned. */
+  readonly onTargets?: ((targets: readonly Addresses[]) => void) | undefined;
   /** Streams with a higher priority are back before the others begin. Default: 0 for all. */
   readonly priority?: ((source: BackupSource) => number) | undefined;
   /** A merge asks this once, with the plans of all streams that it would change. Default: it goes on. */

@@ -81,10 +81,10 @@ export class StreamMerges implements Work {
    */
   static async plan(
     job: RestoreJob,
-    { sources, target }: Ground,
+    { sources, target, elsewhere }: Ground,
     { cut, safety }: Pick<Choices, "cut"> & { readonly safety: () => Promise<SwapSafety> },
   ): Promise<StreamMerges> {
-    const { session, context, options, choices, lock, elsewhere } = job;
+    const { session, context, options, choices, lock } = job;
     if (choices.as !== undefined || cut?.subjectRules?.length) {
       throw new RelightError("USAGE", "a merge keeps the name and the subjects of a stream", {
         hint: `Leave out ${Flag.as} and ${Flag.subjectMap}, or ${Flag.ifExists} merge.`,

@@ -4,6 +4,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import { withAddresses } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { findLed } from "../swap/find-led.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
@@ -32,7 +33,11 @@ export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[
   const sources = ground.sources.filter((source) => !taken.has(source));
   const plan = async (bucket: LiveBucket): Promise<readonly PlannedBucket[]> => {
     try {
-      const planned = await planBucket(job, bucket);
+      const bucketPlan = await planBucket(job, bucket);
+      const planned = {
+        ...bucketPlan,
+        plan: withAddresses(bucketPlan.plan, ground.target.resolved?.get(bucket.stream)),
+      };
       context.onEvent?.({ kind: "planned", plan: planned.plan });
       const result = await withoutWrites(job, planned);
       if (!result) return [planned];

@@ -5,6 +5,8 @@ import type { LiveCopy } from "./live-copies.ts";
 export interface Elsewhere {
   /** The live copies, each with its `home`. */
   readonly copies: readonly LiveCopy[];
+  /** By origin: warnings about copies that could not be checked. */
+  readonly warnings: ReadonlyMap<string, readonly string[]>;
   /** How merges have moved the messages of origins, by the names that `originInHeaders` gives them. */
   readonly renumbered: ReadonlyMap<string, Renumbering>;
   /**

@@ -26,6 +26,7 @@ import { planRestore } from "./plan-restore.ts";
 import { planTail, tailWarnings } from "./plan-tail.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
+import { pinToHomeCluster, withAddresses } from "./stream-address.ts";
 
 /**
  * The `max_bytes` that a stream has until its messages are there, if that is not its own. A server needs room for
@@ -145,12 +146,16 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
       ...planned.warnings,
     ],
   };
-  const plan = withSurroundings(told, basis, content);
+  const plan = withAddresses(withSurroundings(told, basis, content), target.resolved?.get(told.stream));
   const first = { firstMaxBytes: firstMaxBytes(plan, facts, target, plan.action === "replace") };
   const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
   const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, ...first };
   return basis.closing ? closed(prepared, basis.closing) : prepared;
 }
+
+/** The configuration for the request that creates the stream: see {@link pinToHomeCluster}. Pure. */
+export const inHomeCluster = ({ plan, target }: PreparedRestore, config: StreamConfig): StreamConfig =>
+  pinToHomeCluster(config, target.resolved?.get(plan.stream)?.pinnedCluster);
 
 /** Whether the server creates the stream with all its messages, or not at all. Pure. */
 export const isAtomic = ({ plan: { route, format }, target, firstMaxBytes: first }: PreparedRestore): boolean =>

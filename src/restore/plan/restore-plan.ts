@@ -13,6 +13,7 @@ import type { Context } from "../../system/context.ts";
 import type { Choices, IfExists } from "./choices.ts";
 import type { KeysPlan } from "./keys-plan.ts";
 import type { TailPlan } from "./plan-tail.ts";
+import type { ResolvedTarget, StreamAddress } from "./stream-address.ts";
 
 export type { IfExists };
 
@@ -24,6 +25,10 @@ export interface RestoreTarget {
   readonly version: ServerVersion;
   /** True for a server that is in a cluster. */
   readonly clustered: boolean;
+  /** The clusters of the account's domain, if the system account has listed them. */
+  readonly clusters?: ReadonlySet<string> | undefined;
+  /** Where the streams of this restore go, by the names that they get. */
+  readonly resolved?: ReadonlyMap<string, ResolvedTarget> | undefined;
   readonly account: AccountInfo;
   /** All streams of the account that answer. */
   readonly streams: readonly StreamInfo[];
@@ -76,6 +81,10 @@ export interface Refusal {
 /** Everything that a restore would do. `--dry-run` prints it, and `executeRestore` carries it out. */
 export interface RestorePlan {
   readonly stream: string;
+  /** Where the stream is restored. */
+  readonly target?: StreamAddress | undefined;
+  /** Where its backup was taken, if that is not the target. */
+  readonly source?: StreamAddress | undefined;
   readonly action: "create" | "skip" | "replace" | "merge" | "refuse";
   /** The configuration that is sent. */
   readonly config: StreamConfig;

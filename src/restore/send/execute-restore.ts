@@ -7,6 +7,7 @@ import { configToSend, lateConsumers, setInterestRetention } from "../plan/inter
 import type { KeysOutcome } from "../plan/keys-plan.ts";
 import { deletionNotes } from "../plan/plan-lifetimes.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { inHomeCluster } from "../plan/prepare-restore.ts";
 import type { Reach } from "../plan/receiving-streams.ts";
 import { replicasBehind, type WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -111,6 +112,7 @@ async function transfer(
 ): Promise<ReadBack> {
   const config = configToSend(session, given);
   const sent = options.scalesUp ? withOneReplica(given, config) : config;
+  const pinned = inHomeCluster(given, sent);
   let prepared = given;
   const onVerified = (verified: PreparedRestore): void => {
     prepared = verified;
@@ -118,7 +120,7 @@ async function transfer(
   };
   let late: ReadBack | undefined;
   try {
-    if (!options.isSent) await sendBackup(session, given, sent, { ...options, onVerified });
+    if (!options.isSent) await sendBackup(session, given, pinned, { ...options, onVerified });
   } catch (error) {
     if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error, options);
     if (!late) throw error;
@@ -126,14 +128,15 @@ async function transfer(
   const { plan } = prepared;
   const answered = clockOf(options).now();
   if (sent !== config) await scaleUp(session, prepared, config, uncancelled(options));
+  else if (pinned !== sent) await onceKnown(session.api, () => session.api.updateStream(config), uncancelled(options));
   // The update that opens a closed stream does the same.
   if (plan.settleConfig && !prepared.closing)
     await onceKnown(session.api, () => settleConfig(session, config), options);
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   if (!options.isSent) await resetToFloors(session.api, prepared, (one) => one.config.mem_storage === true);
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
-  // A proof from before the scale-up says nothing about the new replicas.
-  if (sent !== config) late = undefined;
+  // A proof from before the update has the temporary configuration, and says nothing about new replicas.
+  if (pinned !== config) late = undefined;
   const notes: string[] = [];
   const recreate = (names: readonly string[]): Promise<void> => {
     notes.push(...names.map((name) => `consumer "${name}" was missing after the restore, and was created again`));

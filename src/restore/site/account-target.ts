@@ -72,5 +72,7 @@ export function withHosts(target: RestoreTarget, hosts: readonly Host[]): Restor
   const version = hosts
     .flatMap((host) => parseServerVersion(host.version) ?? [])
     .reduce((oldest, one) => (isAtLeast(one, oldest.major, oldest.minor, oldest.patch) ? oldest : one), target.version);
-  return { ...target, version, clustered: hosts.some(({ isClustered }) => isClustered) };
+  const clustered = hosts.filter(({ isClustered }) => isClustered);
+  const clusters = new Set(clustered.flatMap(({ cluster }) => cluster ?? []));
+  return { ...target, version, clustered: clustered.length > 0, clusters };
 }

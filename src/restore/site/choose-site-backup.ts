@@ -2,7 +2,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { latestTime } from "../../source/latest-time.ts";
 import type { Times } from "../journal/run-place.ts";
 import { originsOf } from "../plan/copying-rules.ts";
-import { OriginFinder } from "./find-origins.ts";
+import { OriginFinder } from "../target/find-origins.ts";
 import { type Chosen, dateOf, type RunRequest } from "./join-run.ts";
 import { type SiteBackup, selectSite, timeBeforeLoss } from "./select-site.ts";
 import { type SizedState, sizeStates } from "./shards/plan-parts.ts";

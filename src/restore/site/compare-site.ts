@@ -149,7 +149,7 @@ async function differencesOf(
   const deviations = compareStream(
     {
       counters: { messages: { backedUp: facts.messages, fewest } },
-      config: { values: stream.home === undefined ? plan.config : { ...plan.config, placement: null } },
+      config: { values: plan.config },
       consumers: lasting.map(({ name }) => ({ name })),
     },
     { info, consumers: names.map((name) => ({ name })) },

@@ -1,5 +1,4 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import type { StreamSource } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -7,9 +6,10 @@ import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
-import { copiesIn, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import { unlessCancelled } from "../plan/live-copies.ts";
 import { safetyInRepository } from "../swap/swap-safety.ts";
 import { takeCopyAway } from "../swap/take-away.ts";
+import { type ExternalCopy, readExternalCopies } from "../target/read-external-copies.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { Link, SiteStream } from "./site-streams.ts";
 
@@ -17,7 +17,8 @@ const isExternal = ({ source, isCertain }: Link): boolean => Boolean(source.exte
 
 /** The relatives that the streams of one step have in other accounts and domains. It closes the sessions to them. */
 export class OtherAccounts implements Elsewhere, AsyncDisposable {
-  readonly copies: LiveCopy[] = [];
+  copies: Elsewhere["copies"] = [];
+  warnings: Elsewhere["warnings"] = new Map();
   readonly renumbered = new Map<string, Renumbering>();
   readonly #run: SiteRun;
   readonly #streams: readonly SiteStream[];
@@ -35,16 +36,21 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   async look(isMerge: boolean): Promise<void> {
     const run = this.#run;
     const links = this.#streams.flatMap(({ copies }) => copies).filter(isExternal);
-    for (const [copy, own] of Map.groupBy(links, (link) => link.copy)) {
-      // A copy that cannot be reached stops nothing: it has its own result.
-      const session = await this.#open(copy).catch(unlessCancelled);
-      const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
-      if (!session || !info || (this.#isDone(copy) && !isMerge)) continue;
-      const isMeant = (source: StreamSource): boolean =>
-        own.some((link) => originInHeaders(link.source) === originInHeaders(source));
-      const home = { api: session.api, account: copy.name.slice(0, -copy.stream.length - 1) };
-      this.copies.push(...(await copiesIn(home, info, isMeant, run.options.signal)));
-    }
+    const liveLinks = links.filter(({ copy }) => isMerge || !this.#isDone(copy));
+    const candidates = Array.from(
+      Map.groupBy(liveLinks, (link) => link.copy),
+      ([copy, own]): ExternalCopy => ({
+        accountName: copy.name.slice(0, -copy.stream.length - 1),
+        stream: copy.stream,
+        // A copy that this run restores has its own result.
+        origins: copy.isMeant ? [] : own.map(({ origin }) => origin.stream),
+        isOrigin: (source) => own.some((link) => originInHeaders(link.source) === originInHeaders(source)),
+        open: async () => (await this.#open(copy)).api,
+      }),
+    );
+    const found = await readExternalCopies(candidates, run.options.signal);
+    this.copies = found.copies;
+    this.warnings = found.warnings;
     const origins = isMerge ? this.#streams.flatMap((one) => one.origins).filter(isExternal) : [];
     if (origins.length > 0) await run.readRecords();
     for (const { origin, source } of origins) {

@@ -6,7 +6,7 @@ import { originsFirst } from "../../jetstream/origins-first.ts";
 
 import { timeText } from "../../text/text.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
-import { importsIn } from "./find-origins.ts";
+import { importsIn } from "../target/find-origins.ts";
 import type { AccountMap } from "./map-accounts.ts";
 import type { SiteBackup } from "./select-site.ts";
 import type { PlannedAccount } from "./site-plan.ts";

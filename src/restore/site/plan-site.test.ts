@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { OriginFinder } from "./find-origins.ts";
+import { OriginFinder } from "../target/find-origins.ts";
 import { type Host, planRoom } from "./plan-room.ts";
 import { planSteps } from "./plan-steps.ts";
 

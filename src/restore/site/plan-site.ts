@@ -7,7 +7,6 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
-import { pinToHomeClusters } from "./home-clusters.ts";
 import { type Finding, findLeftOut } from "./left-out.ts";
 import { loweredLimits } from "./lowered-limits.ts";
 import { AccountMap } from "./map-accounts.ts";
@@ -60,7 +59,6 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   );
   const byTarget = new Map(accounts.map((account) => [account.target, account]));
   run.live = streamsOfSite(survey);
-  await pinToHomeClusters(run, own);
   const garbage = new GarbageNudge({ everyBytes: 50 });
   const planAccount = async ([identity, streams]: [string, SiteStream[]]): Promise<PlannedWithDemand[]> => {
     const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;

@@ -2,6 +2,7 @@ import { asRelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { BackupDescription } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { clockOf } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
@@ -13,8 +14,11 @@ import { checkCopying } from "../plan/plan-checks.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { claimOf, shareQuota } from "../plan/share-quota.ts";
+import { pinToHomeCluster, type ResolvedTarget } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
+import { connectedCluster } from "../target/observe-targets.ts";
+import { resolveTarget } from "../target/resolve-target.ts";
 import { accountWith, whyClosed, withHosts } from "./account-target.ts";
 import type { Demand } from "./plan-room.ts";
 import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
@@ -123,8 +127,11 @@ async function planStream(
   const bytes = backup.facts.bytes ?? backup.facts.decodedBytes;
   const fate = (name: string): string => (name === one.stream ? "completed or restored again" : "deleted first");
   const changes = leftovers.map((name) => `"${name}", which an interrupted restore has left, is ${fate(name)}`);
+  const resolved = resolveInSite(run, one, backup, target);
   const planned = {
     ...unplanned(one),
+    target: resolved.target,
+    source: resolved.source,
     action,
     messages: backup.facts.messages,
     bytes,
@@ -144,7 +151,7 @@ async function planStream(
   const starts = (one.states[0]?.config?.sources ?? []).filter(
     (source) => !one.backup?.config.sources?.includes(source),
   );
-  const warnings = [...warningsOf(plan), ...(starts.length > 0 ? [startsText] : [])];
+  const warnings = [...warningsOf(plan), ...resolved.warnings, ...(starts.length > 0 ? [startsText] : [])];
   const told = { changes: [...changes, ...plan.changes], warnings, refusals, ...(plan.tail && { tail: plan.tail }) };
   const lacking = Math.max(
     0,
@@ -161,12 +168,30 @@ async function planStream(
         ? undefined
         : {
             key: one.key,
-            config: plan.config,
+            config: pinToHomeCluster(plan.config, resolved.pinnedCluster),
             bytes: lacking,
             exists: existing !== undefined,
             isLast: run.isDeleted(one),
           },
   };
+}
+
+function resolveInSite(
+  { access, options: { repository }, choices }: SiteRun,
+  { account: identity, stream, states }: SiteStream,
+  backup: BackupDescription,
+  observed: RestoreTarget,
+): ResolvedTarget {
+  const origin = { site: repository.site?.name, identity: (states[0] as StreamState).entry.account, stream };
+  const live = targetStreams(observed).byName.get(stream);
+  const destination = {
+    site: repository.target.site?.name,
+    identity,
+    defaultCluster: connectedCluster(access.system.info, identity),
+    clusters: observed.clusters ?? new Set<string>(),
+  };
+  const toResolve = { name: stream, live, config: backup.config, backupCluster: backup.cluster, origin };
+  return resolveTarget(toResolve, destination, choices);
 }
 
 /** That a copy continues needs no warning here: the comparison waits for it. Pure. */

@@ -13,7 +13,6 @@ import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts"
 import { targetStreams } from "../plan/target-streams.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
 import { restoreUnlessBack, type WantedStream } from "../restore-unless-back.ts";
-import { unpin } from "./home-clusters.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { afterOrigin } from "./other-origins.ts";
 import { warningsOf } from "./plan-streams.ts";
@@ -21,7 +20,7 @@ import type { SiteRun, SiteStreamResult } from "./site-run.ts";
 import { mayPass } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 
-export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name">;
+export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name" | "target" | "source">;
 
 interface StepWork {
   readonly streams: readonly SiteStream[];
@@ -70,10 +69,6 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
       isOpen = true;
       if (attempt > 1) await run.readRecords();
       await restoreOnce(run, session, { streams: waiting, parallel }, { ...context, settle });
-      for (const one of waiting) {
-        const { status } = context.outcomeOf(one) ?? {};
-        if (status === "restored" || (status === "back" && continues)) await unpin(session, one);
-      }
     } catch (error) {
       const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
       // Opening has waited already.
@@ -121,6 +116,8 @@ function restoreOnce(
         signal,
         clock,
         onUnrecorded,
+        // The session was opened by the name of the account that the site's plan has chosen.
+        accountChoice: "flag",
         repository: action === "merge" || isRecorded ? repository : undefined,
         shared: { elsewhere, restored: restoredOrigins(own, context) },
         agree: async (plans) => {

@@ -1,5 +1,6 @@
 import type { TailPlan } from "../plan/plan-tail.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
+import type { StreamAddress } from "../plan/stream-address.ts";
 
 /** Everything that the restore of a site would do. `--dry-run` prints it, and `restoreSite` carries it out. */
 export interface SitePlan {
@@ -54,6 +55,10 @@ export interface PlannedStream {
   readonly stream: string;
   /** For people: "SHOP/ORDERS". */
   readonly name: string;
+  /** Where it is restored. Omitted if it is refused before its backup is read. */
+  readonly target?: StreamAddress | undefined;
+  /** Where its backup was taken, if that is not the target. */
+  readonly source?: StreamAddress | undefined;
   /** `back`: the site has it already. `finish`: an interrupted run has left only its configuration to be set. */
   readonly action: "create" | "merge" | "back" | "finish" | "skip" | "refuse";
   readonly messages: number;

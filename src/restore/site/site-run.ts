@@ -81,7 +81,8 @@ export interface SitePart {
 }
 
 /** What became of one stream. */
-export interface SiteStreamResult extends Pick<PlannedStream, "key" | "account" | "stream" | "name"> {
+export interface SiteStreamResult
+  extends Pick<PlannedStream, "key" | "account" | "stream" | "name" | "target" | "source"> {
   /** `back`: it was there already. `skipped`: another stream has its name, and stays. */
   readonly status: "restored" | "back" | "skipped" | "failed";
   readonly messages: number;

@@ -10,7 +10,7 @@ import { inParallel } from "../../system/in-parallel.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { sizeOf } from "../plan/share-quota.ts";
-import { OriginFinder } from "./find-origins.ts";
+import { OriginFinder } from "../target/find-origins.ts";
 import type { SiteBackup } from "./select-site.ts";
 
 /** One stream of the site's backups, and its place among the others. */
@@ -36,8 +36,6 @@ export interface SiteStream {
   unreadable?: RelightError;
   readonly origins: Link[];
   readonly copies: Link[];
-  /** The cluster that it is restored into, although its configuration names none. */
-  home?: string;
   /** The copy whose backup has seen more of it than its own has. */
   ahead?: { readonly copy: string; readonly seen: number };
 }

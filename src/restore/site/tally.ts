@@ -30,7 +30,9 @@ export class Tally implements StepContext {
   readonly settle = (one: SiteStream, outcome: StreamOutcome): void => {
     const { key, account, stream, name } = one;
     const { detail, ...kept } = outcome;
-    this.results.set(key, { key, account, stream, name, ...kept });
+    const { target, source } = detail?.plan ?? this.#planned.get(key) ?? {};
+    const named = { key, account, stream, name, target, source };
+    this.results.set(key, { ...named, ...kept });
     if (outcome.status === "restored" || outcome.status === "back") {
       const isMerged =
         Boolean(detail?.plan?.keys) ||
@@ -43,7 +45,7 @@ export class Tally implements StepContext {
         created: detail?.status === "restored" ? detail.done.info.created : undefined,
       });
     }
-    this.#options.onResult?.({ key, account, stream, name, ...outcome });
+    this.#options.onResult?.({ ...named, ...outcome });
     this.#meter.finish(key);
   };
 

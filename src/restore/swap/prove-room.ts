@@ -20,6 +20,7 @@ import { limitsFor } from "../plan/account-limits.ts";
 import { replicaLag } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type Room, smallRoomBytes } from "../plan/room-needed.ts";
+import { pinToHomeCluster } from "../plan/stream-address.ts";
 import { isDiskFull } from "../send/full-disk.ts";
 import type { SwapJob } from "./swap-job.ts";
 
@@ -42,7 +43,9 @@ export async function proveRoom(
   room: Room,
 ): Promise<void> {
   const { api } = job.session;
-  const { config } = live;
+  const isInOtherCluster = api.topology === "cluster" && live.cluster?.name !== api.info?.cluster;
+  // The temporary streams must test the servers of the stream's own cluster.
+  const config = pinToHomeCluster(live.config, isInOtherCluster ? live.cluster?.name : undefined);
   const stream = config.name;
   const onDisk = config.storage === "memory" ? 0 : room.grows + room.stages;
   const limit = config.storage === "memory" ? "max_memory_store" : "max_file_store";

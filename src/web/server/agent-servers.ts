@@ -25,6 +25,7 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
         hint: "Name its context in the agent's configuration.",
       });
     },
+    logins: async () => agentLogins(settings),
     openCluster: async (signal) => {
       const purpose = settings.page.allow?.includes("recover") ? "recovery" : "backup";
       return await openCluster({ signal }, agentLogins(settings), { purpose });

@@ -258,6 +258,8 @@ export interface RestorePlanDocument {
   readonly found?: readonly string[] | undefined;
   /** Of a merge into a live stream that can go both ways: whether this plan appends. */
   readonly appends?: boolean | undefined;
+  /** The lines "Target: ...", each after a "Source: ..." if that differs. */
+  readonly target?: readonly string[] | undefined;
   /** What will happen, a line each. */
   readonly steps: readonly string[];
   readonly warnings: readonly string[];

@@ -1,7 +1,7 @@
 import type { StreamSource } from "../../../jetstream/api-types.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
 import type { Elsewhere } from "../../../restore/plan/elsewhere.ts";
-import { copiesIn, type LiveCopy, unlessCancelled } from "../../../restore/plan/live-copies.ts";
+import { type ExternalCopy, readExternalCopies } from "../../../restore/target/read-external-copies.ts";
 import { originsOf } from "../../plan/view.ts";
 import { keyOf, type StepContext, streamOf } from "./step-context.ts";
 
@@ -11,21 +11,21 @@ import { keyOf, type StepContext, streamOf } from "./step-context.ts";
  */
 export async function copiesElsewhere(context: StepContext): Promise<Elsewhere> {
   const { step, view, sessionOf, signal } = context;
-  const copies: LiveCopy[] = [];
-  for (const { account, name, settings } of view.copies.get(keyOf(context)) ?? []) {
+  const origin = streamOf(context);
+  const candidates = (view.copies.get(keyOf(context)) ?? []).flatMap(({ account, name, settings }): ExternalCopy[] => {
     const prefixes = [settings?.mirror, ...(settings?.sources ?? [])].flatMap((one) =>
-      one?.account === step.target.account && one?.name === streamOf(context) ? one.external : [],
+      one?.account === step.target.account && one?.name === origin ? one.external : [],
     );
     const api = prefixes.length > 0 ? sessionOf?.(account)?.api : undefined;
-    const info = await api?.findStream(name).catch(unlessCancelled);
-    const isMeant = (source: StreamSource): boolean =>
-      source.name === streamOf(context) && prefixes.includes(source.external?.api ?? "");
-    if (api && info) copies.push(...(await copiesIn({ api, account }, info, isMeant, signal)));
-  }
+    const isOrigin = (source: StreamSource): boolean =>
+      source.name === origin && prefixes.includes(source.external?.api ?? "");
+    return api ? [{ accountName: account, stream: name, origins: [origin], isOrigin, open: async () => api }] : [];
+  });
+  const found = await readExternalCopies(candidates, signal);
   // Copies that are lost too have their own steps, which delete them before this one.
   // So has the stream itself, unless it is merged in place.
   const wasTakenAway = (): boolean => step.arguments.newer === null;
-  return { copies, renumbered: new Map(), takeCopiesAway: async () => [], wasTakenAway };
+  return { ...found, renumbered: new Map(), takeCopiesAway: async () => [], wasTakenAway };
 }
 
 /** Adds the origins that this run has restored in other accounts to `context.restored`, under the names in headers. */

@@ -12,6 +12,7 @@ import { originsOf } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import { addressLines } from "../../../restore/plan/stream-address.ts";
 import {
   type RestoreStreamsOptions,
   restoreWithoutWaiting,
@@ -218,6 +219,7 @@ function evidenceOf(result: StreamRestoreResult | undefined, backup: string): re
   const exact = outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
   return [
     `restored from ${backup} in ${seconds.toFixed(1)} s: ${messages} messages, up to sequence ${last_seq}`,
+    ...addressLines([result.plan]),
     merge
       ? warningMark + mergedText(merge, messages)
       : `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,

@@ -12,6 +12,7 @@ import { readEdited } from "../../../source/read-edited.ts";
 import { type Context, type EventContext, uncancelled } from "../../../system/context.ts";
 import { until } from "../../../system/until.ts";
 import type { PreparedRestore } from "../../plan/prepare-restore.ts";
+import { inHomeCluster } from "../../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../../plan/restore-plan.ts";
 import { leftOutByMirrors, RemovedHeaders, withoutActedUpon } from "./acted-upon-headers.ts";
 import { copyByMirror } from "./copy-by-mirror.ts";
@@ -41,7 +42,7 @@ export async function publishRestore(
   const { plan, facts } = prepared;
   const { config } = plan;
   const id = nuid.next();
-  const interim = interimConfig(config, api.serverVersion, id);
+  const interim = interimConfig(inHomeCluster(prepared, config), api.serverVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
     const { refused, removed = new RemovedHeaders() } = wantsMirror ? await copy(context, session, prepared, id) : {};
@@ -91,7 +92,7 @@ async function copy(
         for (const { headers } of messagesOf(batch)) left.add(leftOutByMirrors(headers));
       },
     },
-    config: plan.config,
+    config: inHomeCluster(prepared, plan.config),
     id,
     messages: facts.messages,
     lastSequence: facts.lastSequence,

@@ -23,6 +23,7 @@ import { type RestoredFrom, restoreWords } from "../../../restore/journal/pendin
 import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
+import { addressLines } from "../../../restore/plan/stream-address.ts";
 import {
   type RestoreStreamsOptions,
   restoreStreams,
@@ -181,7 +182,8 @@ export class RestoreService implements AsyncDisposable {
       };
     }
     const { jobSteps: steps, ...planned } = plannedOf(results, request, chosen);
-    const document = { ...about, ...planned, found: foundTexts(chosen) };
+    const target = addressLines(results.flatMap(({ plan }) => plan ?? []));
+    const document = { ...about, ...planned, target, found: foundTexts(chosen) };
     if (planned.refusals.length === 0) {
       this.#open = { chosen, request, document, steps, until: this.#clock.monotonic() + planMs };
     }
@@ -197,14 +199,14 @@ export class RestoreService implements AsyncDisposable {
     const typed = [...(await this.#repositoryOptions()), ...this.#servers.connectionOptions({ account })];
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
       anew ? document.command : shellCommand`relight ${restoreWords(from, true)} --if-exists ${ifExists} ${{ typed }}`;
-    const warnings: string[] = [];
+    const notes = [...(document.target ?? [])];
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
       ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen, {
         safetySnapshot: true,
       })),
       signal,
-      onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
+      onUnrecorded: (warning) => notes.push(`Warning: ${warning}.`),
       shared: { pending: await PendingRestores.open(session.api, { registry: defaultNotesDirectory(), command }) },
       onEvent: (event) => {
         if (!isSeveral) showEvent(event, job);
@@ -215,13 +217,13 @@ export class RestoreService implements AsyncDisposable {
     const report = lossReportOf(results);
     if (report)
       showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
-    if (isSeveral) return [severalResult(results), ...warnings].join("\n");
+    if (isSeveral) return [severalResult(results), ...notes].join("\n");
     const [result] = results;
-    if (result?.status === "skipped") return [`${request.stream} was left as it is.`, ...warnings].join("\n");
+    if (result?.status === "skipped") return [`${request.stream} was left as it is.`, ...notes].join("\n");
     if (result?.status !== "restored") {
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
     }
-    return [resultText(result.done), ...warnings].join("\n");
+    return [resultText(result.done), ...notes].join("\n");
   }
 
   /** The page shows one site, and changes no stream of another. Throws SITE_MISMATCH, and what `chooseSites` throws. */
@@ -246,6 +248,7 @@ export class RestoreService implements AsyncDisposable {
     return {
       ...(await optionsToRestore(repository, chosen)),
       tool: this.#servers.tool,
+      logins: this.#servers.logins,
       choices: {
         ...chosen.choices,
         ...choices,

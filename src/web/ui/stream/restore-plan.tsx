@@ -40,6 +40,9 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
       <h3 ref={title} tabIndex={-1}>
         {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "What will happen"}
       </h3>
+      {plan.target?.map((line) => (
+        <p key={line}>{line}</p>
+      ))}
       {refusals.map(({ text, hint }) => (
         <div key={text} class="note wrong">
           <strong>{sentence(text)}</strong>

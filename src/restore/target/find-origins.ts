@@ -1,16 +1,14 @@
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import type { AccountImport } from "../../jetstream/accounts/read-imports.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamSource } from "../../jetstream/api-types.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 
-/** An import in an account's JWT. Source: github.com/nats-io/jwt `imports.go`. */
-interface Import {
-  readonly type?: string;
-  readonly account?: string;
-  readonly subject?: string;
-  readonly local_subject?: string;
-  /** The older way: a service is then asked at `subject`, and its exporter gets `to`. */
-  readonly to?: string;
+interface KnownAccount {
+  readonly id: string;
+  readonly jwt: string | null;
+  /** For an account without a JWT, if a server has reported them. */
+  readonly imports?: readonly AccountImport[] | undefined;
 }
 
 interface Named {
@@ -22,24 +20,26 @@ interface Named {
 const mostHops = 8;
 
 /** The imports of an account. Pure. */
-export function importsIn(jwt: string | null | undefined): readonly Import[] {
+export function importsIn(jwt: string | null | undefined): readonly AccountImport[] {
   const imports = jwt ? claimsOf(jwt).nats?.imports : undefined;
   return Array.isArray(imports) ? imports.filter((one) => typeof one === "object" && one !== null) : [];
 }
 
 /** Finds the stream that a mirror or source copies from, also in another account or domain. Pure. */
 export class OriginFinder {
-  readonly #imports: ReadonlyMap<string, readonly Import[]>;
+  readonly #imports: ReadonlyMap<string, readonly AccountImport[]>;
   readonly #byName: ReadonlyMap<string, readonly Named[]>;
 
-  constructor(accounts: readonly { readonly id: string; readonly jwt: string | null }[], streams: readonly Named[]) {
-    this.#imports = new Map(accounts.flatMap(({ id, jwt }) => (jwt === null ? [] : [[id, importsIn(jwt)]])));
+  constructor(accounts: readonly KnownAccount[], streams: readonly Named[]) {
+    this.#imports = new Map(
+      accounts.flatMap(({ id, jwt, imports }) => (jwt === null && !imports ? [] : [[id, imports ?? importsIn(jwt)]])),
+    );
     this.#byName = Map.groupBy(streams, ({ stream }) => stream);
   }
 
   /**
-   * Returns the origin's key, or none if it is outside of the site. No server tells the imports of a configuration
-   * file, so there every stream of that name in another account may be the origin.
+   * Returns the origin's key, or none if it is outside of the site. If the imports of the copy's account are
+   * unknown, every stream of that name in another account may be the origin.
    */
   find(copy: Named, { name, external }: StreamSource): readonly string[] {
     const namesakes = this.#byName.get(name) ?? [];
@@ -77,7 +77,7 @@ export class OriginFinder {
 }
 
 /** The subject that the exporter gets for one that is asked. Undefined if the import is not for it. */
-function exported({ subject = "", local_subject: local, to }: Import, asked: string): string | undefined {
+function exported({ subject = "", local_subject: local, to }: AccountImport, asked: string): string | undefined {
   const [pattern, remote] = local ? [local, subject] : [subject, to || subject];
   const [tokens, given] = [pattern.split("."), asked.split(".")];
   const wildcards: string[] = [];

@@ -1,0 +1,62 @@
+import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import type { AccountChoice } from "../job/run-options.ts";
+
+export interface AccountCheck {
+  /** The account and domain of the backup, and those that the server reports: see `accountIdentity`. */
+  readonly source: string;
+  readonly connected: string;
+  readonly accountChoice: AccountChoice;
+  /** The restore may change streams that exist. */
+  readonly changesStreams: boolean;
+}
+
+interface RepositoryFacts {
+  /** The backup's site has separate backups of the connected account, so it is another tenant or domain. */
+  readonly isOtherTenant: boolean;
+  /** The servers are another site than the backup's. Changing their streams then needs `--to-site`. */
+  readonly isOtherSite: boolean;
+}
+
+/**
+ * Whether a backup may go into another account or domain. A flag always allows it. Without one, the restore may create
+ * streams in an account that has replaced the backup's, as after a rebuild with new keys. Pure.
+ */
+export function mayCrossAccounts(check: AccountCheck, { isOtherTenant, isOtherSite }: RepositoryFacts): boolean {
+  const { accountChoice, changesStreams } = check;
+  if (accountChoice === "flag") return true;
+  if (isOtherTenant) return accountChoice === "variable" && !changesStreams;
+  return isOtherSite || !changesStreams;
+}
+
+/** Throws ACCOUNT_MISMATCH unless the backup may be restored through this connection. `repository`: that of the backup. */
+export async function requireTargetAccount(repository: Repository, check: AccountCheck): Promise<void> {
+  const { source, connected } = check;
+  if (isSameAccount(source, connected) || check.accountChoice === "flag") return;
+  const entries = [...(await latestEntries(repository)).values()];
+  const facts = {
+    isOtherTenant: entries.some(({ account }) => account === connected),
+    isOtherSite: repository.target.site?.number !== repository.site?.number,
+  };
+  if (mayCrossAccounts(check, facts)) return;
+  const [from, to] = [accountText(source), accountText(connected)];
+  throw new RelightError("ACCOUNT_MISMATCH", `the backup is from ${from}, but the connection leads to ${to}`, {
+    context: { source, connected },
+    hint: `Nothing was changed. Pass the ${Flag.context} of ${from}. To restore into ${to} on purpose, pass its ${Flag.context} or ${Flag.creds}.`,
+  });
+}
+
+/** A backup from a server that does not report accounts can be told apart only by its domain. */
+function isSameAccount(source: string, connected: string): boolean {
+  const [backedUp, live] = [splitIdentity(source), splitIdentity(connected)];
+  return backedUp.domain === live.domain && (backedUp.account === "" || backedUp.account === live.account);
+}
+
+function accountText(identity: string): string {
+  const { account, domain } = splitIdentity(identity);
+  const name = account === "" ? "an unknown account" : `account ${account}`;
+  return domain === null ? name : `${name} in domain ${domain}`;
+}
