@@ -53,6 +53,8 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
   const causes = [
     ...(down.length > 0 ? [`${shortNameList(down)} ${down.length === 1 ? "is" : "are"} down`] : []),
     ...(meta.state === "no-leader" ? ["the meta group has no leader"] : []),
+    ...(meta.state === "no-quorum" ? ["the meta group has no quorum"] : []),
+    ...(meta.state === "unavailable" ? ["JetStream does not list its streams"] : []),
   ];
   const counted = effects.flatMap(([state, one, many]) => {
     const count = streams.filter((stream) => stream.state === state).length;

@@ -1,18 +1,16 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import { finishHint, unfinishedText } from "../../jetstream/unfinished-restore.ts";
-import { nameList } from "../../text/text.ts";
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
 import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } from "../state/cluster-state.ts";
 import { deletedStreams } from "../state/deleted-streams.ts";
 import { isKnown, isUnknown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
 import { byLight, type Light, worstLight } from "../state/light.ts";
-import { slackOf } from "../state/quorum.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
+import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
 import { diagnoseServer, removedAndBack, type ServerVerdict } from "./diagnose-server.ts";
 import { diagnoseStreams, type StreamState, type StreamVerdict, silentConsumers } from "./diagnose-stream.ts";
 import { type DifferingMirror, remakeMirrorCommand } from "./differing-mirrors.ts";
-import { claimants } from "./meta-health.ts";
 import { nameForCommand } from "./name-for-command.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
 
@@ -66,7 +64,7 @@ export function clusterStatus(
 ): ClusterStatus {
   const { later } = clusterState;
   const less = regressions(ledger, clusterState);
-  const meta = diagnoseMeta(later);
+  const meta = diagnoseMeta(clusterState);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
   const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
     asUnfinished(asMirror(worseFor(streamStatus(verdict, clusterState), less), mirrors), later),
@@ -76,9 +74,12 @@ export function clusterStatus(
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
   const blind = !isKnown(later.sight.system);
   const told = [meta, ...servers].filter(({ light }) => !(blind && light === "unknown"));
-  // An account that could not be opened may have lost streams that nobody else can see.
+  // An account that could not be opened or listed may have lost streams that nobody else can see.
   const unopened = (later.sight.unopened ?? []).map(() => "yellow" as const);
-  const light = worstLight([...told, ...streams].map((verdict) => verdict.light).concat(unopened));
+  const forbidden = later.accounts
+    .filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "forbidden")
+    .map(() => "unknown" as const);
+  const light = worstLight([...told, ...streams].map((verdict) => verdict.light).concat(unopened, forbidden));
   const returned = later.servers.filter((server) => {
     const back = removedAndBack(server, later, ledger);
     return back !== null && back.kind !== "member-again";
@@ -200,50 +201,4 @@ export function withLostStreams(status: ClusterStatus, signs: readonly Regressio
     return sign ? { ...one, light: "red", reason: `${sign.text}; ${one.reason}` } : one;
   });
   return { ...status, light: "red", streams };
-}
-
-interface MetaVerdict {
-  readonly light: Light;
-  readonly state: "healthy" | "short" | "no-leader" | "unknown";
-  /** One sentence for a person. */
-  readonly reason: string;
-  /** null: there is no leader, or none is known. */
-  readonly leader: string | null;
-  readonly down: readonly string[];
-  /** How many more members it can lose; null: unknown. Below 0 it has no quorum. */
-  readonly slack: number | null;
-}
-
-/** The group that decides where streams live: without a leader nothing can be created, moved, repaired or removed. */
-function diagnoseMeta({ meta, servers, sight }: Probe): MetaVerdict {
-  if (isUnknown(meta)) {
-    const [only] = servers;
-    const none = { leader: null, down: [] };
-    return sight.standalone || (only?.answers === true && servers.length === 1)
-      ? { light: "green", state: "healthy", reason: "none, this is a standalone server", ...none, slack: 0 }
-      : { light: "unknown", state: "unknown", reason: meta.detail ?? "not seen", ...none, slack: null };
-  }
-  const answering = new Set(servers.filter(({ answers }) => answers === true).map(({ name }) => name));
-  const members = isKnown(meta.peers) ? meta.peers : undefined;
-  const down = members
-    ?.filter(({ name }) => name === null || !answering.has(name))
-    .map(({ name, peer }) => name ?? `an unknown server (${peer})`);
-  const up = members && down ? members.length - down.length : Math.min(meta.claims.length, meta.size);
-  const slack = slackOf(meta.size, up);
-  const counts = `${up} of ${meta.size} members ${up === 1 ? "answers" : "answer"}, ${meta.quorumNeeded} are needed`;
-  const base = { leader: meta.leader, down: down ?? [], slack };
-  if (meta.leader === null) {
-    return { ...base, light: "red", state: "no-leader", reason: `no leader: ${meta.whyNoLeader}; ${counts}` };
-  }
-  const rivals = claimants(meta).filter((name) => name !== meta.leader);
-  const faults = [
-    ...(rivals.length > 0 ? [`${nameList(rivals)} also ${rivals.length === 1 ? "claims" : "claim"} to lead it`] : []),
-    ...(meta.rescue ? ["a rescue has lowered its quorum"] : []),
-    ...(base.down.length > 0 ? [`${nameList(base.down)} ${base.down.length === 1 ? "is" : "are"} down`] : []),
-    ...(slack === 0 && meta.size > 1 ? ["one more loss stops it"] : []),
-  ];
-  const reason = `${meta.leader} leads; ${[counts, ...faults].join("; ")}`;
-  return faults.length > 0
-    ? { ...base, light: "yellow", state: "short", reason }
-    : { ...base, light: "green", state: "healthy", reason };
 }

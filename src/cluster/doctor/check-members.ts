@@ -1,3 +1,4 @@
+import { diagnoseMeta, type MetaVerdict } from "../diagnose/diagnose-meta.ts";
 import { removedAndBack, removedHint } from "../diagnose/diagnose-server.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
@@ -5,13 +6,33 @@ import type { Ledger } from "../state/ledger.ts";
 import type { ObservedMeta } from "../state/observed-server.ts";
 import { type Check, type Finding, finding } from "./finding.ts";
 
-/** D6: a meta group without a leader, with unknown members, of an even size, or without some of the servers. */
+/** D6: a meta group without a leader or quorum, that lists no streams, with unknown members, of an even size, or without some of the servers. */
 export const checkMembers: Check = {
   id: "D6",
   title: "members of the meta group",
   needs: ["system-account"],
-  examine: ({ later }, { ledger }) => (isKnown(later.meta) ? findings(later.meta, later, ledger) : []),
+  examine: (clusterState, { ledger }) => {
+    const { later } = clusterState;
+    const membership = isKnown(later.meta) ? findings(later.meta, later, ledger) : [];
+    return [...availabilityFindings(diagnoseMeta(clusterState)), ...membership];
+  },
 };
+
+function availabilityFindings({ state, light, reason }: MetaVerdict): readonly Finding[] {
+  if (state === "no-quorum") {
+    return finding("D6", "critical", {
+      title: "The meta group has no quorum: streams cannot be created, moved or removed.",
+      evidence: [reason],
+      hint: "Start the missing members. If servers were renamed, restore their previous server_name.",
+    });
+  }
+  if (state !== "unavailable") return [];
+  return finding("D6", light === "red" ? "critical" : "warning", {
+    title: "JetStream does not list its streams.",
+    evidence: [reason],
+    hint: "Check the server logs. If servers were renamed, restore their previous server_name.",
+  });
+}
 
 function findings(meta: ObservedMeta, probe: Probe, ledger: Ledger | undefined): readonly Finding[] {
   const found: Finding[] = [];

@@ -8,7 +8,7 @@ import type { GroupAnswer, PeerAnswer } from "./server-answers.ts";
 export interface Testimony {
   readonly server: string;
   readonly group: Pick<GroupAnswer, "leader" | "replicas">;
-  /** The quorum that it reports, if a rescue has lowered it. */
+  /** The quorum, if it is not the majority of the listed members. */
   readonly quorum?: number | undefined;
 }
 

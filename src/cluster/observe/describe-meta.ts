@@ -14,8 +14,8 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
   });
   if (answers.length === 0) return { unseen: "not-told", detail: "no server that answers belongs to a meta group" };
   const testimonies = answers.map(({ server, meta }): Testimony => {
-    const { leader, replicas = null, quorum_needed: quorum } = meta;
-    return { server, group: { replicas, leader: leader || undefined }, quorum: meta.rescue ? quorum : undefined };
+    const { leader, replicas = null } = meta;
+    return { server, group: { replicas, leader: leader || undefined }, quorum: requiredQuorum(meta) };
   });
   const { leader, claimants, peers } = describeGroup(testimonies);
   const claims = answers.map(({ server, meta }): MetaClaim => {
@@ -42,6 +42,13 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
   };
 }
 
+/** The group can be larger than its list of replicas: renamed servers still count under their old names. */
+function requiredQuorum({ rescue, quorum_needed, cluster_size = 0, replicas }: MetaAnswer): number | undefined {
+  if (rescue) return quorum_needed;
+  const listedMembers = (replicas?.length ?? 0) + 1;
+  return cluster_size > listedMembers ? quorumOf(cluster_size) : undefined;
+}
+
 function pendingOf(meta: MetaAnswer | undefined): ObservedMeta["pending"] {
   if (meta === undefined) return { unseen: "not-told", detail: "there is no meta leader" };
   // On older servers "pending" means the JetStream API requests of that server.
@@ -57,7 +64,7 @@ function whyNoLeader(
   const [claimant] = claimants;
   if (claimants.length > 1) return `${claimants.join(" and ")} each claim to lead`;
   if (claimant !== undefined) {
-    const members = isKnown(peers) ? peers.length : size;
+    const members = isKnown(peers) ? Math.max(peers.length, size) : size;
     return `${claimant} claims to lead, but has not heard enough of the ${members} members in the last 10 s`;
   }
   const named = [...new Set(claims.flatMap(({ leader }) => (leader === null ? [] : [leader])))];

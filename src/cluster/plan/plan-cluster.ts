@@ -1,6 +1,7 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
+import { diagnoseMeta } from "../diagnose/diagnose-meta.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
@@ -16,7 +17,8 @@ import { serversOfKind, type View, viewOf } from "./view.ts";
 /** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/design/cluster-plan.md. */
 export function planCluster(request: PlanRequest): ClusterPlan {
   const view = viewOf(request);
-  const steps = [...stepsOf(view), ...unopenedSteps(view)];
+  const repairs = [...stepsOf(view), ...unopenedSteps(view)];
+  const steps = repairs.length > 0 ? repairs : unavailableMetaSteps(view);
   const complete = steps.every(({ by, blockers }) => by === "relight" && blockers.length === 0);
   const outlook = outlookOf(view, steps);
   return {
@@ -69,6 +71,12 @@ function stepsOf(view: View): readonly PlanStep[] {
   }
   if (view.meta.kind === "down") return planMetaDown(view);
   return planWithMetaLeader(view);
+}
+
+/** An empty plan would report the cluster as healthy, which requires a quorum and a successful stream listing. */
+function unavailableMetaSteps({ request }: View): readonly PlanStep[] {
+  const { state, reason } = diagnoseMeta(request.clusterState);
+  return state === "no-quorum" || state === "unavailable" ? [holdStep("look-again", [], reason)] : [];
 }
 
 /** The operator asked for all accounts, so the cluster is not whole while one of them cannot be looked into. */

@@ -23,6 +23,8 @@ export function planMetaDown(view: View): readonly PlanStep[] {
   const disabled = serversOfKind(view, "disabled");
   const off = disabled.length > 0 ? `; JetStream is off on ${names(disabled)}` : "";
   const missing = meta.size - meta.living.length;
+  const hasUnnamedMembers = missing > others.length + gone.length + disabled.length;
+  const renameHint = hasUnnamedMembers ? " If servers were renamed, restore their previous server_name." : "";
   const start = waitStep({
     id: "meta",
     why:
@@ -39,7 +41,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
             {
               code: "meta-quorum",
               text: `members that do not answer: ${names([...others, ...gone]) || `${missing} of unknown names`}${off}`,
-              hint: `Start them. Pass ${Flag.gone} for each one that will never come back, but only if the network is not cut.`,
+              hint: `Start them. Pass ${Flag.gone} for each one that will never come back, but only if the network is not cut.${renameHint}`,
             },
           ]
         : [],
