@@ -170,9 +170,26 @@ function refused(config: StreamConfig, error: unknown): unknown {
       context: { ...error.context, stream },
       hint:
         errCode === ApiErrorCode.noPeers
-          ? "No running server can hold the stream. Compare relight cluster status with its tags, cluster, storage and " +
-            `number of replicas. ${Flag.replicas} restores it with fewer replicas.`
+          ? noPeersHint(config)
           : hintFor({ err_code: Number(errCode), description: error.message }),
     },
   );
+}
+
+/** One error code covers every reason against a placement, so the hint names each setting that can be the cause. */
+function noPeersHint({ placement, num_replicas = 1 }: StreamConfig): string {
+  const { cluster, tags = [] } = placement ?? {};
+  const constraints = [
+    ...(cluster ? [`cluster ${cluster}`] : []),
+    ...(tags.length > 0 ? [`the ${tags.length === 1 ? "tag" : "tags"} ${tags.join(", ")}`] : []),
+  ];
+  const sentences = ["No running server can hold the stream."];
+  if (constraints.length > 0) {
+    sentences.push(
+      `Its placement requires ${constraints.join(" and ")}.`,
+      `Pass ${Flag.dropPlacement} to ignore the backup's tags and cluster, or set others with ${Flag.tag} or ${Flag.cluster}.`,
+    );
+  }
+  if (num_replicas > 1) sentences.push(`Pass ${Flag.replicas} to restore fewer than ${num_replicas} replicas.`);
+  return [...sentences, "Check the servers and their storage with: relight cluster status"].join(" ");
 }

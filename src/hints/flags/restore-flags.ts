@@ -36,6 +36,10 @@ export const restoreFlags = {
     type: "list",
     help: "place the streams on servers with this tag; may be repeated",
   },
+  dropPlacement: {
+    name: "--drop-placement",
+    help: "ignore the placement tags and cluster in the backup; --tag and --cluster set new ones",
+  },
   ifExists: {
     name: "--if-exists",
     value: "<mode>",

@@ -3,6 +3,7 @@ export interface PlacementOptions {
   readonly replicas?: number | undefined;
   readonly cluster?: string | undefined;
   readonly tags?: readonly string[] | undefined;
+  readonly dropPlacement?: boolean | undefined;
 }
 
 /** Applies the placement to `config`, and adds the differences to `changes`. */
@@ -10,6 +11,10 @@ export function applyPlacement(config: Record<string, unknown>, options: Placeme
   if (options.replicas !== undefined && options.replicas !== config.num_replicas) {
     changes.push(`num_replicas: ${config.num_replicas ?? 1} → ${options.replicas}`);
     config.num_replicas = options.replicas;
+  }
+  if (options.dropPlacement && config.placement != null) {
+    changes.push(`placement ${JSON.stringify(config.placement)} is dropped`);
+    delete config.placement;
   }
   if (options.cluster === undefined && !options.tags?.length) return;
   config.placement = {

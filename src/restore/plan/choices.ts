@@ -25,6 +25,8 @@ export interface Choices {
   readonly replicas?: number | undefined;
   readonly cluster?: string | undefined;
   readonly tags?: readonly string[] | undefined;
+  /** Discard the placement of the backup. `cluster` and `tags` still apply. */
+  readonly dropPlacement?: boolean | undefined;
   readonly storage?: "file" | "memory" | undefined;
   /** Set `max_age` to "never" so that an old backup is not emptied at once. */
   readonly liftMaxAge?: boolean | undefined;
@@ -88,12 +90,13 @@ export const flagsOfRestores: ChoiceFlags = {
   replicas: ["replicas"],
   cluster: ["cluster"],
   tags: ["tag"],
+  dropPlacement: ["dropPlacement"],
   safetyDirectory: ["safetyDir"],
 };
 
 /** Whether the stream is to get other settings than it has. Pure. */
-export const changesSettings = ({ config, replicas, cluster, tags, storage }: Choices): boolean =>
-  (config ?? replicas ?? cluster ?? tags?.[0] ?? storage) !== undefined;
+export const changesSettings = ({ config, replicas, cluster, tags, dropPlacement, storage }: Choices): boolean =>
+  dropPlacement === true || (config ?? replicas ?? cluster ?? tags?.[0] ?? storage) !== undefined;
 
 /** The limits that the stream gets, so that old messages fit. Pure. */
 export const raisedLimits = ({ limits, liftMaxAge }: Pick<Choices, "limits" | "liftMaxAge">): Limits => ({

@@ -131,7 +131,7 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     return {
       code: "site-cluster",
       text: `no server is in the cluster ${cluster}`,
-      hint: `Give the cluster that name, or pass ${Flag.cluster}.`,
+      hint: `Give the cluster that name, or pass ${Flag.cluster} or ${Flag.dropPlacement}.`,
     };
   }
   if (!choose(inCluster)) {
@@ -144,7 +144,7 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     return {
       code: "site-tags",
       text,
-      hint: `Add the tags to server_tags, or pass ${Flag.tag} with one that the servers have.`,
+      hint: `Pass ${Flag.dropPlacement} to restore without the tags, or ${Flag.tag} to replace them. Or add the tags to server_tags.`,
     };
   }
   const holds = ({ [kind]: { most, used, reserved } }: Host): boolean =>

@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { connect } from "@nats-io/transport-node";
+import { jsRequest } from "../../test/support/js-request.ts";
+import { publishOne } from "../../test/support/publish.ts";
+import { commandsIn } from "../../test/support/site/site-commands.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
+import type { StreamInfo } from "../jetstream/api-types.ts";
+
+it("--drop-placement removes the backup's tags and cluster, and keeps those of --tag", async () => {
+  await using stack = new AsyncDisposableStack();
+  const server = stack.use(await LocalServer.start({ version: "2.15" }));
+  const connection = await connect({ servers: server.url });
+  stack.defer(() => connection.close());
+  const placement = { cluster: "cloud", tags: ["geo:europe"] };
+  await jsRequest(connection, "STREAM.CREATE.ORDERS", { name: "ORDERS", subjects: ["orders"], placement });
+  await publishOne(connection, { subject: "orders", payload: "x" });
+  const relight = await commandsIn(server);
+  await relight(0, "backup", "-s", server.url);
+
+  const restoredPlacement = async (...flags: string[]): Promise<unknown> => {
+    await jsRequest(connection, "STREAM.DELETE.ORDERS");
+    await relight(0, "restore", "latest", "ORDERS", "-s", server.url, flags);
+    const { config, state } = await jsRequest<StreamInfo>(connection, "STREAM.INFO.ORDERS");
+    assert.equal(state.messages, 1);
+    return config.placement;
+  };
+  assert.deepEqual(await restoredPlacement(), placement);
+  assert.equal(await restoredPlacement("--drop-placement"), undefined);
+  assert.deepEqual(await restoredPlacement("--drop-placement", "--tag", "ssd"), { tags: ["ssd"] });
+});
