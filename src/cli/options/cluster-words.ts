@@ -6,7 +6,17 @@ import { connectionFlags } from "./connection-options.ts";
 /** Flags that say how one run shows itself or how far it goes. They are no part of the next command. */
 const ofOneRun = ["json", "progress", "all", "explain", "once", "yes", "dryRun", "deep", "stream", "sample", "rate"];
 /** What a person has decided about a recovery. A suggested command names those that it needs itself. */
-const decisions = ["gone", "allowLoss", "restore", "accept", "drain", "ifExists", "withoutSpare"];
+const decisions = [
+  "gone",
+  "allowLoss",
+  "restore",
+  "accept",
+  "drain",
+  "ifExists",
+  "withoutSpare",
+  "cluster",
+  "dropPlacement",
+];
 
 /**
  * The typed flags of a cluster command that each of the other cluster commands takes too, by that command's last

@@ -11,7 +11,7 @@ import { addressForms, isStoreUrl } from "../../repository/store/store-kinds.ts"
 import type { Context } from "../../system/context.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { connectCluster } from "../run-command.ts";
-import { addFlags } from "./flag-option.ts";
+import { addFlags, flagOption } from "./flag-option.ts";
 import { enterSite } from "./open-sites.ts";
 import { addRepositoryOptions, type Opening, openWhole, type RepositoryFlags } from "./repository-options.ts";
 import { siteNameOf } from "./site-choice.ts";
@@ -82,6 +82,8 @@ export interface RecoveryFlags extends BackupSourceFlags {
   readonly drain?: readonly string[];
   readonly ifExists?: "merge";
   readonly withoutSpare?: boolean;
+  readonly cluster?: string;
+  readonly dropPlacement?: boolean;
   readonly ledger?: LedgerChoice;
   readonly explain?: boolean;
   readonly json?: boolean;
@@ -99,7 +101,9 @@ export function addRecoveryOptions(command: Command): Command {
       "withoutSpare",
       "ifExistsInCluster",
       "explain",
-    ]),
+    ])
+      .addOption(flagOption("cluster", "restore lost streams in this cluster, for example after a region is lost"))
+      .addOption(flagOption("dropPlacement", "restore lost streams without their placement tags and cluster")),
   );
 }
 
@@ -111,5 +115,7 @@ export function operatorWords(flags: RecoveryFlags): OperatorWords {
     ifExists: flags.ifExists,
     drain: flags.drain ?? [],
     withoutSpare: flags.withoutSpare ?? false,
+    cluster: flags.cluster,
+    dropPlacement: flags.dropPlacement,
   };
 }

@@ -91,7 +91,9 @@ function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Circ
   const byPerson = isSettling ? [] : personSteps(plan.steps, cause);
   if (willAct) {
     const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the loss above" : null;
-    const text = given === null ? "Recover the cluster" : `Recover the cluster, and accept ${given}`;
+    const { cluster } = recovery.words;
+    const action = cluster === undefined ? "Recover the cluster" : `Restore the lost streams in cluster ${cluster}`;
+    const text = given === null ? action : `${action}, and accept ${given}`;
     return [{ text, command: recoveryCommand("apply", recovery) }, ...byPerson];
   }
   const acceptance = acceptStep(`Accept ${accepted}`, accept);

@@ -9,6 +9,7 @@ import type { View } from "../plan/view.ts";
 import { type Advice, type AdvisedStep, recoveryCommand, statusCommand } from "./advice.ts";
 import { decide, shortfalls, withRestores } from "./decide.ts";
 import { diskLossTexts, shortfallTexts } from "./loss-texts.ts";
+import { lostRegions } from "./lost-region.ts";
 
 /** Members of the cluster that do not answer, have JetStream off, or have forgotten their streams. Pure. */
 export function failedServers(view: View): readonly ServerHealth[] {
@@ -40,7 +41,11 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
   const onlyCopies = [...unsaved.filter(isOnDisk), ...shared.filter((stream) => isInDoubt(view, stream))];
   const isUnknown = !view.inventoryComplete && failed.some((server) => !memoryOfServer(view, server).young);
   const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot see"] : [])];
-  const words = withRestores(view, { ...view.request.words, gone: [], released: [] }, keysOf(alone));
+  const words = withRestores(
+    view,
+    { ...view.request.words, gone: [], released: [], cluster: undefined },
+    keysOf(alone),
+  );
   // A server that has returned before the others may have lost streams already.
   const lost = shortfalls(view).flatMap(({ key, mayBeMeant }) => (mayBeMeant ? [] : [key]));
   const restored = [...new Set([...keysOf(saved), ...(view.request.backups.length > 0 ? lost : [])])];
@@ -136,8 +141,9 @@ function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedSt
   const gone = failed.map(({ name }) => name);
   const recovery = decide(view, { ...view.request.words, gone });
   const { steps } = recovery.plan;
+  const regions = lostRegions(view, gone);
   // From 2.12 to 2.14 only the old names give the meta group a quorum.
-  if (steps.some(({ id }) => id === "ask:meta")) return null;
+  if (steps.some(({ id }) => id === "ask:meta")) return regions.length > 0 ? rebuildRegionStep(regions, gone) : null;
   const isOne = gone.length === 1;
   const missing = steps.filter(({ kind }) => kind === "add-node");
   // Only somebody who has asked for a removal hears of this way, which leaves streams short of a replica.
@@ -145,8 +151,20 @@ function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedSt
   const newServers = isOne ? "a server with a new name" : "servers with new names";
   const added = missing.length > 0 ? ` add ${newServers}${isOptional ? ` (or pass ${Flag.withoutSpare})` : ""},` : "";
   const stopped = `keep ${isOne ? "it" : "them"} stopped`;
+  const { released, cluster } = recovery.words;
+  const actions = released.length > 0 ? ["accept the loss above"] : [];
+  if (cluster !== undefined) actions.push(`restore the lost streams in cluster ${cluster}`);
   return {
-    text: `If ${nameList(gone)} will never return, ${stopped},${added} and ${recovery.words.released.length > 0 ? "accept the loss above" : "run"}`,
+    text: `If ${nameList(gone)} will never return, ${stopped},${added} and ${actions.join(" and ") || "run"}`,
     command: recoveryCommand("apply", recovery),
+  };
+}
+
+function rebuildRegionStep(regions: readonly string[], servers: readonly string[]): AdvisedStep {
+  return {
+    text:
+      `If the machines of ${nameList(regions)} are lost for good, start ${nameList(servers)} on other machines, with empty ` +
+      "stores and the same server names, cluster name and tags. Then continue with the last step. " +
+      "This nats-server version cannot elect a meta leader without those names.",
   };
 }

@@ -7,6 +7,7 @@ import { type View, viewOf } from "../plan/view.ts";
 import { acceptStream, streamKey } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { DecidedRecovery } from "./advice.ts";
+import { suggestRelocation } from "./lost-region.ts";
 
 /** A stream that answers, or does not exist, and lacks what it had. */
 export interface Shortfall {
@@ -56,7 +57,7 @@ function beyondRepair(view: View): readonly string[] {
 
 /**
  * Completes the operator's words, so that a recovery with them ends well: it restores what backups have, and gives up
- * what none has. Without any backups it gives nothing up, since they may only not have been named. Pure.
+ * what none has. It names a surviving cluster for the streams of a lost region. Without any backups it gives nothing up, since they may only not have been named. Pure.
  */
 export function decide(view: View, given: OperatorWords): DecidedRecovery {
   const { request } = view;
@@ -67,7 +68,8 @@ export function decide(view: View, given: OperatorWords): DecidedRecovery {
     .filter(({ kind, group }) => (kind === "lost" || kind === "unplaced") && (group ?? given.gone).some(isGone))
     .filter(({ account, name }) => hasBackups && lossBlocker(withGone, account, name) !== null)
     .map(({ key }) => key);
-  const words = withRestores(view, { ...given, released: [...given.released, ...lacking] }, []);
+  const relocation = given.cluster === undefined ? suggestRelocation(withGone) : {};
+  const words = withRestores(view, { ...given, ...relocation, released: [...given.released, ...lacking] }, []);
   const accept = hasBackups ? beyondRepair(viewOf({ ...request, words })) : [];
   if (accept.length === 0) return { words, accept, plan: planWithDoubts({ ...request, words }) };
   const accepted = accept.reduce((ledger, key) => acceptStream(ledger, key, request.now), request.ledger);

@@ -21,6 +21,7 @@ export interface KnownNames {
  */
 export function checkNames(words: OperatorWords, known: KnownNames): void {
   checkServers(words, known);
+  checkCluster(words, known);
   checkStreams(words, known);
 }
 
@@ -33,6 +34,16 @@ function checkServers({ gone, drain }: OperatorWords, { probe, ledger }: KnownNa
     message: (names) => `no server ${names} is known in this cluster`,
     // The peer id stands for a server without a name.
     hint: `Known servers: ${nameList([...new Set(servers.map(({ name, peer }) => name ?? peer))].sort())}.`,
+  });
+}
+
+function checkCluster({ cluster }: OperatorWords, { probe }: KnownNames): void {
+  if (cluster === undefined || !isKnown(probe.sight.system)) return;
+  const running = probe.servers.filter(({ answers }) => answers === true);
+  const clusters = new Set(running.flatMap((server) => knownOr(server.cluster, null) ?? []));
+  refuseUnknown({ [Flag.cluster]: [cluster] }, (name) => clusters.has(name), {
+    message: (name) => `no running server is in cluster ${name}`,
+    hint: `Clusters with running servers: ${nameList([...clusters].sort())}.`,
   });
 }
 

@@ -119,7 +119,8 @@ function tagsOf(view: View, server: string): readonly string[] {
   return (seen ? knownOr(seen.tags, remembered) : remembered).map((tag) => tag.toLowerCase());
 }
 
-function clusterOf(view: View, group: readonly string[]): string | null {
+/** The cluster of these servers, from the probe or the ledger; null: unknown. */
+export function clusterOf(view: View, group: readonly string[]): string | null {
   for (const name of group) {
     const seen = view.servers.get(name)?.seen;
     const cluster = seen ? knownOr(seen.cluster, null) : null;

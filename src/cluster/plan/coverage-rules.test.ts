@@ -267,7 +267,7 @@ describe("the restore of a lost stream", () => {
   it("takes the placement from the stream, or else from its backup", () => {
     const settingsOf = (sketch: Sketch) => {
       const view = viewWith(sketch);
-      return placed(lostIn(view), coverageOf(view, "APP", "ONE"))?.settings?.replicas;
+      return placed(view, lostIn(view), coverageOf(view, "APP", "ONE"))?.settings?.replicas;
     };
     const { config } = replicated("ONE", ["+n1", "+n2"], "n1");
     const backups = [saved(500, { settings: "replicas" in config ? config : null })];

@@ -190,9 +190,19 @@ export function coverageOfLoss(view: View, { account, name, key, anew, shownBy, 
 export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): readonly Blocker[] =>
   mqttBlockers(loss) ?? [...loss.blockers, ...lackBlockers(view, coverage, loss)];
 
-/** A dead stream does not tell its placement, but its backup does. */
-export const placed = ({ health }: LostStream, { backup }: Coverage): StreamHealth | null =>
-  health && { ...health, settings: health.settings ?? backup?.settings ?? null };
+/**
+ * A lost stream with the placement that its restore will use. A dead stream does not report its placement, so that comes
+ * from its backup. The operator can override it.
+ */
+export function placed({ request }: View, { health }: LostStream, { backup }: Coverage): StreamHealth | null {
+  if (health === null) return null;
+  const settings = health.settings ?? backup?.settings ?? null;
+  if (settings === null) return health;
+  const { cluster, dropPlacement } = request.words;
+  const kept = dropPlacement ? null : settings.placement;
+  const placement = cluster === undefined ? kept : { ...kept, cluster };
+  return { ...health, settings: { ...settings, placement } };
+}
 
 /**
  * Whether every server that had the stream answers, and has lost it. What its backup lacks is then gone already: a

@@ -43,10 +43,7 @@ describe("whether the plan proposes fewer replicas if a server is missing", () =
 
   it("CP-22: not for a stream without any replica", () => {
     assert.equal(added(lost)?.arguments.fewerWillDo, false);
-    assert.match(
-      added(lost)?.why ?? "",
-      /Add one\. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore .*--tag/,
-    );
+    assert.match(added(lost)?.why ?? "", /Add one\. Or restore elsewhere: pass --cluster .* --drop-placement/);
     const accepted = { ...lost, words: { gone: ["n3"], withoutSpare: true } };
     assert.deepEqual(added(accepted)?.why, added(lost)?.why);
   });

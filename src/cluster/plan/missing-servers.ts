@@ -108,7 +108,7 @@ export class MissingServers {
       const accept =
         goOn.length === 0
           ? lost.size === streams.size
-            ? `${add}. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore <backup> --tag or ${Flag.cluster}.`
+            ? `${add}. Or restore elsewhere: pass ${Flag.cluster} to choose another cluster, or ${Flag.dropPlacement} to ignore placement tags.`
             : `${add}, or change the placement.`
           : `${add}, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${shortCommaList(goOn)}` : ""}.`;
       return makeStep({

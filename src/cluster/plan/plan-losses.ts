@@ -82,7 +82,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     }
     const { fresh } = coverage;
     const isMerged = isMergedInPlace(loss, coverage.backup);
-    const health = placed(loss, coverage);
+    const health = placed(view, loss, coverage);
     // If no server can take the restored stream, its leftovers are not deleted either.
     if (health !== null) after.push(...missingServers.before(health, [], 1, false));
     if (loss.stub && !isMerged) {
@@ -122,10 +122,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       kind: "restore",
       id: key,
       target,
-      why:
-        wanted > 1
-          ? `${loss.why}; it gets one replica first, because large restores to several replicas are known to fail`
-          : loss.why,
+      why: restoreReason(view, loss, wanted),
       risk: `${isBucket ? bucketRisk : isMerged ? mergeRisk : "messages that were published after the backup are not in it"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
       precondition: [oneMetaLeader, condition("candidates", "a living server can take it")],
       after,
@@ -163,6 +160,16 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     for (const copy of copies) restores.push(flowStep(view, copy, key));
   }
   return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
+}
+
+function restoreReason({ request }: View, { why }: LostStream, replicas: number): string {
+  const { cluster, dropPlacement } = request.words;
+  const clauses = [why];
+  if (dropPlacement) clauses.push("its placement will be dropped");
+  if (cluster !== undefined) clauses.push(`it will be restored in cluster ${cluster}`);
+  if (replicas > 1)
+    clauses.push("it gets one replica first, because large restores to several replicas are known to fail");
+  return clauses.join("; ");
 }
 
 function hintWithoutBackup({ key, wentBack }: LostStream, pending: PendingRestore | null): string {

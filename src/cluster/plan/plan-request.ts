@@ -69,6 +69,10 @@ export interface OperatorWords {
   readonly drain: readonly string[];
   /** Dead servers may be removed even if streams then have too few replicas. */
   readonly withoutSpare: boolean;
+  /** Restore lost streams in this cluster (`--cluster`). */
+  readonly cluster?: string | undefined;
+  /** Restore lost streams without the placement in their backups (`--drop-placement`). */
+  readonly dropPlacement?: boolean | undefined;
 }
 
 /** Whether the operator wants this stream back, even if a person has deleted it or written to it since. */

@@ -37,6 +37,6 @@ export class RestoreOrder {
 export function restoresUnattended(view: View, missingServers: MissingServers, loss: LostStream): boolean {
   const coverage = coverageOfLoss(view, loss);
   if (coverage.backup === null || blockersOf(view, loss, coverage).length > 0) return false;
-  const health = placed(loss, coverage);
+  const health = placed(view, loss, coverage);
   return health === null || !missingServers.lacks(health, [], 1);
 }

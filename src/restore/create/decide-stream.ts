@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { type Holder, holderOf, isUnfilled, leftoversOf } from "../../jetstream/holder.ts";
 import { leftoverText } from "../../jetstream/restore-leftovers.ts";
@@ -105,7 +106,7 @@ export function decideByName(name: NameState, run: RunState): Decision {
       return restore;
     case "silent":
       throw new RelightError("STREAM_OFFLINE", "a stream of this name exists, but it does not answer", {
-        hint: "Bring it online or delete it, and run this command again.",
+        hint: offlineStreamHint,
       });
     case "stub":
       if (run.isContinued) return restoreAnew;

@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { holderOf, isUnfilled, leftoversOf } from "../../jetstream/holder.ts";
@@ -52,10 +53,12 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
   }
   if (outcome === "replace" && options.ifExists === "replace" && existing === undefined) {
     const text = `"${name}" exists but does not answer, so no safety backup of it can be made`;
-    return [{ code: "offline", text, hint: "Bring the stream online, or delete it yourself." }];
+    return [{ code: "offline", text, hint: offlineStreamHint }];
   }
   if (outcome !== "fail") return [];
   const text = `Stream "${name}" already exists`;
+  if (existing === undefined)
+    return [{ code: "exists", text: `${text}, but does not answer`, hint: offlineStreamHint }];
   return halfMade
     ? [
         {

@@ -1,4 +1,5 @@
-import { isRelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
@@ -19,7 +20,13 @@ export async function findLed(
   // Replicas that have just lost their leader do not answer.
   const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT") && api.topology !== "standalone";
   const ask = async (): Promise<{ info: StreamInfo | undefined }> => ({ info: await api.findStream(stream) });
-  return (await untilLed(context, { stream, patience: timings.election }, ask, isPassing)).info;
+  try {
+    return (await untilLed(context, { stream, patience: timings.election }, ask, isPassing)).info;
+  } catch (error) {
+    if (!isRelightError(error) || !isPassing(error)) throw error;
+    // The default hint suggests a longer timeout, which does not help after a whole election without a response.
+    throw new RelightError("TIMEOUT", error.message, { cause: error, context: error.context, hint: offlineStreamHint });
+  }
 }
 
 /** The consumers of applications. Throws STREAM_OFFLINE if one does not answer: its position would be lost. */

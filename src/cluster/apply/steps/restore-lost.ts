@@ -113,6 +113,7 @@ async function restore(
   { sources, choices, ...shared }: Restore,
 ): Promise<StreamRestoreResult | undefined> {
   const { replicas } = context.step.arguments;
+  const { cluster, dropPlacement } = context.view.request.words;
   // If the account only has limits for three replicas, the stream must be created with three.
   const isAllowed = replicas !== null && (!shared.target || allowsReplicas(shared.target.account, replicas));
   const origins = (await sources[0]?.describe(context.signal))?.config.sources ?? [];
@@ -123,6 +124,8 @@ async function restore(
       ...context.choices,
       ifExists: "fail",
       ...choices,
+      cluster,
+      dropPlacement,
       replicas: isAllowed ? replicas : undefined,
       withOrigins: origins.every((one) => context.restored?.has(one.external ? originInHeaders(one) : one.name)),
     },
