@@ -1,5 +1,6 @@
 import type { Command } from "commander";
-import { optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
+import { connectionWords, optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
+import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { withoutConfigured } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
 
@@ -19,14 +20,18 @@ const decisions = [
 ];
 
 /**
- * The typed flags of a cluster command that each of the other cluster commands takes too, by that command's last
- * word. Undefined for all other commands.
+ * The typed flags that a suggested cluster command repeats, by that command's last word. Commands outside
+ * `relight cluster` suggest only `status` and `plan`.
  */
-export function clusterWords(command: Command): Readonly<Record<string, readonly string[]>> | undefined {
-  const own = Object.entries(command.opts()).filter(([name]) => command.getOptionValueSource(name) === "cli");
-  if (command.parent?.name() !== "cluster") return undefined;
+export function clusterWords(command: Command): Readonly<Record<string, readonly string[]>> {
   const { agentConfig } = command.optsWithGlobals<{ agentConfig?: string }>();
-  const typed = Object.entries({ ...Object.fromEntries(own), ...withoutConfigured(command, connectionFlags(command)) });
+  const connection = explicitConnection(command);
+  if (command.parent?.name() !== "cluster") {
+    const words = [...connectionWords({ ...connection }), ...optionWords({ agentConfig })];
+    return { status: words, plan: words };
+  }
+  const own = Object.entries(command.opts()).filter(([name]) => command.getOptionValueSource(name) === "cli");
+  const typed = Object.entries({ ...Object.fromEntries(own), ...connection });
   const wordsFor = (next: Command): readonly string[] => {
     const taken = new Set(next.options.map((option) => option.attributeName()));
     const kept = typed.filter(([name, value]) => {
@@ -40,4 +45,13 @@ export function clusterWords(command: Command): Readonly<Record<string, readonly
     ];
   };
   return Object.fromEntries(command.parent.commands.map((next) => [next.name(), wordsFor(next)]));
+}
+
+/**
+ * Cluster commands use every configured account. Repeating the context that the configuration implies for one account
+ * would restrict a recovery to that account.
+ */
+function explicitConnection(command: Command): ConnectionFlags {
+  const flags = Object.entries(withoutConfigured(command, connectionFlags(command)));
+  return Object.fromEntries(flags.filter(([name]) => command.getOptionValueSource(name) !== "implied"));
 }

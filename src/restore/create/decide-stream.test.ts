@@ -84,7 +84,10 @@ describe("a stream of a run without a journal", () => {
   it("takes no name of a stream that does not answer", async () => {
     const unreachable = new SketchServer({ hasStub: true, isClustered: true, onRequest: () => assert.fail("timeout") });
     for (const listedOn of [unreachable, new SketchServer({ stream: used(), isClustered: true })])
-      await assert.rejects(decide({ listedOn, isContinued: true }), { code: "STREAM_OFFLINE", hint: /relight cluster status/ });
+      await assert.rejects(decide({ listedOn, isContinued: true }), {
+        code: "STREAM_OFFLINE",
+        hint: /relight cluster status/,
+      });
   });
 
   it("replaces what a killed creation has left closed", async () => {
