@@ -27,13 +27,17 @@ export interface HealthReport {
   readonly errors?: readonly { readonly error?: string }[] | null;
 }
 
+const domainPrefix = /^\$JS\.([^.]+)\.API$/;
+
 /** Asks the health check which of these missing streams failed to load. Throws CANCELLED. */
 export async function findLoadFailures(
   context: Context,
   { api, borrowSystem }: Pick<Session, "api" | "borrowSystem">,
   names: readonly string[],
 ): Promise<LoadFailures> {
-  if (names.length === 0 || !borrowSystem) return { streams: new Set(), isComplete: names.length === 0 };
+  // An imported API has the streams of another account, whose name is unknown.
+  const isImportedApi = api.prefix !== "$JS.API" && !domainPrefix.test(api.prefix);
+  if (names.length === 0 || !borrowSystem || isImportedApi) return { streams: new Set(), isComplete: names.length === 0 };
   try {
     await using borrowed = await borrowSystem(context);
     const link = {
@@ -50,6 +54,11 @@ export async function findLoadFailures(
     if (!isRelightError(error) || error.code === "CANCELLED") throw error;
     return { streams: new Set(), isComplete: false, error };
   }
+}
+
+/** The same for one server, without a session in the account. Throws what `askOne` throws. */
+export async function askLoadFailures(link: SystemLink, serverId: string, account: string, names: readonly string[]): Promise<LoadFailures> {
+  return parseLoadFailures(await askOne(link, serverId, "HEALTHZ", { details: true, account }), account, names);
 }
 
 /** The health check has no error codes, and also names streams that are loaded but unhealthy. Pure. */
@@ -69,7 +78,7 @@ export function failedToLoad(stream: string): RelightError {
 async function requestHealth(link: SystemLink, api: JetStreamApi, request: object): Promise<HealthReport> {
   const { info } = api.connection;
   const connectedDomain: string | undefined = Reflect.get(info ?? {}, "domain");
-  const domain = /^\$JS\.([^.]+)\.API$/.exec(api.prefix)?.[1] ?? connectedDomain;
+  const domain = domainPrefix.exec(api.prefix)?.[1] ?? connectedDomain;
   if (info?.jetstream && domain === connectedDomain) return await askOne(link, info.server_id, "HEALTHZ", request);
 
   type Answer = { readonly server?: { readonly jetstream?: boolean; readonly domain?: string }; data?: HealthReport };

@@ -32,7 +32,8 @@ export async function findCreationRefusals(
   // A slow server may still name the stream, and a retry is cheap. A system user that cannot log in or ask is like
   // none at all, and must not block a recovery. Nor must a cluster, which creates its assigned streams again itself.
   const isStandalone = !session.api.connection.info?.cluster;
-  if (isStandalone && error.code === "TIMEOUT" && error.context.subject)
+  const isUnanswered = error.code === "TIMEOUT" && error.context.subject !== undefined;
+  if (isStandalone && isUnanswered)
     return new Map(names.map((name) => [name, error]));
   const text = `Cannot check for streams that failed to load: ${error.message}`;
   if (isStandalone) context.onEvent?.({ kind: "notice", stream: names[0] ?? "", text });

@@ -1,3 +1,4 @@
+import { askLoadFailures, failedToLoad } from "../../jetstream/accounts/load-failures.ts";
 import { asRelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -93,10 +94,12 @@ export async function planStreams(
     return { action: "merge" };
   };
   const state = { ifExists: run.choices.ifExists, isContinued: run.options.continues !== undefined };
+  const notLoaded = await findNotLoaded(run, identity, streams.map(({ stream }) => stream));
   const all = new Map<SiteStream, PlannedWithDemand>();
   for (const one of shared.ordered.toSorted((a, b) => Number(run.isDeleted(a)) - Number(run.isDeleted(b)))) {
     try {
       if (one.unreadable) throw one.unreadable;
+      if (notLoaded.has(one.stream)) throw failedToLoad(one.stream);
       const isThere = run.live.get(identity)?.includes(one.stream);
       const anew = run.choices.ifExists === "merge" || run.isMerging(one) ? "merge" : isThere ? "back" : "create";
       const decision: Decision = session
@@ -112,6 +115,14 @@ export async function planStreams(
     }
   }
   return streams.map((one) => all.get(one) as PlannedWithDemand);
+}
+
+/** Only for the plan, which opens no session in an account without streams. The engine checks again before it writes. */
+async function findNotLoaded(run: SiteRun, identity: string, names: readonly string[]): Promise<ReadonlySet<string>> {
+  const standalone = run.hostsOf(identity).find(({ isClustered }) => !isClustered);
+  const { account } = splitIdentity(identity);
+  const failures = standalone && (await askLoadFailures(run.link, standalone.id, account, names).catch(unlessCancelled));
+  return failures?.streams ?? new Set();
 }
 
 async function planStream(

@@ -108,6 +108,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   LOCKED: 409,
   PLAN_OUTDATED: 409,
   RESTORE_REFUSED: 409,
+  STREAM_NOT_LOADED: 409,
   SITE_MISMATCH: 409,
 };
 
