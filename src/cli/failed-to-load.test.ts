@@ -1,4 +1,3 @@
-import { freePorts } from "../drill/servers/free-ports.ts";
 import assert from "node:assert/strict";
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
@@ -6,6 +5,7 @@ import { AgentProcess } from "../../test/support/agent-process.ts";
 import { LoadFailureScene, systemFlags } from "../../test/support/load-failure-scene.ts";
 import { PageClient } from "../../test/support/page-client.ts";
 import { testedVersions, widens } from "../../test/support/tested-versions.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { openNamedAccount } from "../jetstream/accounts/connect-accounts.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { openRepository } from "../library/backup-repository.ts";
@@ -62,9 +62,9 @@ describe("a stream that failed to load", () => {
       const files = await scene.readFiles();
 
       assert.match(await scene.relight(3, "backup", ...allAccounts), refusal);
-      for (const flag of ["--dry-run", "--yes"]) {
-        assert.match(await scene.relight(3, "restore", "latest", "--all-accounts", flag, ...systemFlags), refusal);
-      }
+      const restore = ["restore", "latest", "--all-accounts", ...systemFlags];
+      assert.match(await scene.relight(3, ...restore, "--dry-run"), refusal);
+      assert.match(await scene.relight(1, ...restore, "--yes"), refusal);
       assert.match(await scene.relight(1, "undo", "APP/ORDERS", "--yes", "--all-accounts", ...systemFlags), refusal);
       assert.deepEqual(await scene.readFiles(), files);
 
@@ -94,7 +94,10 @@ describe("a stream that failed to load", () => {
     assert.match(await scene.relight(0, "undo", "OTHER", "--yes", ...badLogin), /Cannot check for streams that failed/);
   });
 
-  const repairs = ["2.10", "2.12", "2.15"].flatMap((version) => [{ version }, { version, encryptionKey: "correct key" }]);
+  const repairs = ["2.10", "2.12", "2.15"].flatMap((version) => [
+    { version },
+    { version, encryptionKey: "correct key" },
+  ]);
   for (const options of repairs) {
     it(`is repaired by creating it, as the hint says: ${JSON.stringify(options)}`, widens, async () => {
       await using scene = await LoadFailureScene.start(options);
@@ -103,7 +106,9 @@ describe("a stream that failed to load", () => {
       await scene.run(0, "export-dir", "latest", scene.path("saved"), "ORDERS", "-r", scene.path("repository"));
       {
         await using session = await scene.connect();
-        await session.api.createStream(JSON.parse(await readFile(scene.path("saved/ORDERS/backup.json"), "utf8")).config);
+        await session.api.createStream(
+          JSON.parse(await readFile(scene.path("saved/ORDERS/backup.json"), "utf8")).config,
+        );
       }
       await scene.server.restart();
 
@@ -125,12 +130,18 @@ describe("a stream that failed to load", () => {
     await agent.says("alarm", /APP\/ORDERS failed to load/);
     await scene.restartWithKey("correct key");
     await agent.says("alarm-ended", /APP\/ORDERS failed to load/);
-    assert.deepEqual(agent.lines.filter(({ text }) => /vanished|no longer in the account/.test(text)), []);
+    assert.deepEqual(
+      agent.lines.filter(({ text }) => /vanished|no longer in the account/.test(text)),
+      [],
+    );
   });
 });
 
 async function assertLibraryAndWebRefuse(scene: LoadFailureScene): Promise<void> {
-  const [server, system] = [{ server: scene.url(), context: false }, { server: scene.url("sys"), context: false }] as const;
+  const [server, system] = [
+    { server: scene.url(), context: false },
+    { server: scene.url("sys"), context: false },
+  ] as const;
   const library = await openRepository(scene.path("repository"));
   await assert.rejects(library.restore(server, { streams: ["ORDERS"], system }), { code: "STREAM_NOT_LOADED" });
 
@@ -138,7 +149,7 @@ async function assertLibraryAndWebRefuse(scene: LoadFailureScene): Promise<void>
     users: [{ label: "app", settings: () => resolveConnectionSettings(server, {}) }],
     system: resolveConnectionSettings(system, {}),
   };
-  await using page = await PageClient.open(await Repository.open(new DiskStore(scene.path("repository"))), {
+  await using page = await PageClient.open(await Repository.open(new DiskStore(scene.path("repository")), {}), {
     openAccount: (identity) => openNamedAccount({}, logins, { identity, purpose: "restore" }),
   });
   const answer = await page.post("/api/undo/plan", { account: "APP", stream: "ORDERS" }, 409);

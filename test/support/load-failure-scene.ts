@@ -37,8 +37,15 @@ export class LoadFailureScene implements AsyncDisposable {
     await using app = await scene.connect();
     await using decoy = await scene.connect("decoy");
     const publish = ({ api }: Session, subject: string, length: number): Promise<unknown> =>
-      publishAll(api.connection, Array.from({ length }, (_, index) => ({ subject, payload: `message ${index}` })));
-    for (const [session, name, count] of [[app, "ORDERS", 20], [app, "OTHER", 2], [decoy, "ORDERS", 3]] as const) {
+      publishAll(
+        api.connection,
+        Array.from({ length }, (_, index) => ({ subject, payload: `message ${index}` })),
+      );
+    for (const [session, name, count] of [
+      [app, "ORDERS", 20],
+      [app, "OTHER", 2],
+      [decoy, "ORDERS", 3],
+    ] as const) {
       await createStream(session.api.connection, { name, subjects: [name] });
       await publish(session, name, count);
     }

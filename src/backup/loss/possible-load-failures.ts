@@ -1,3 +1,4 @@
+import type { ServerInfo } from "@nats-io/nats-core";
 import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, readUndamaged, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
@@ -11,13 +12,13 @@ export const loadFailureWarning =
 
 /**
  * Without the server's health check, finds the missing streams that may only have failed to load: those that disappeared
- * from the disk of a standalone server across a restart. `serverId`: that of the running process. Returns their keys.
+ * from the disk of a standalone server across a restart. `server`: the running process. Returns their keys.
  * Throws the store's errors.
  */
 export async function possibleLoadFailures(
   repository: Repository,
   missing: readonly StreamEntry[],
-  serverId: string | undefined,
+  server: Pick<ServerInfo, "server_id" | "server_name"> | undefined,
 ): Promise<ReadonlySet<string>> {
   if (missing.length === 0) return new Set();
   const snapshots = await repository.snapshots();
@@ -32,11 +33,13 @@ export async function possibleLoadFailures(
   };
   const keys = readAhead(missing, 8, async (entry) => {
     const before = await serverIdAt(entry, entry.record.followed?.since ?? entry.takenAt);
-    const after = entry.vanishedAt === null ? serverId : await serverIdAt(entry, entry.vanishedAt);
+    const after = entry.vanishedAt === null ? server?.server_id : await serverIdAt(entry, entry.vanishedAt);
     if (before === undefined || before === after) return [];
     const record = await repository.readRecord(entry.record).catch(unlessUnreadable);
-    const isOnStandaloneDisk = record && record.config.storage !== "memory" && !record.cluster;
-    return isOnStandaloneDisk ? [keyOf(entry)] : [];
+    if (!record || record.config.storage === "memory") return [];
+    // A standalone leaf node reports its own name as its cluster. Without a configured name, that is its id.
+    const isStandalone = [undefined, server?.server_name, before].includes(record.cluster);
+    return isStandalone ? [keyOf(entry)] : [];
   });
   return new Set((await Array.fromAsync(keys)).flat());
 }

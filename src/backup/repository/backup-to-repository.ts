@@ -200,7 +200,7 @@ async function storeAndCommit(
   const maybeNotLoaded = await possibleLoadFailures(
     repository,
     unchecked.filter(({ vanishedAt }) => vanishedAt === null),
-    connection?.info?.server_id,
+    connection?.info,
   );
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];

@@ -80,11 +80,7 @@ export async function planBackup(
       known,
       options,
     );
-    const maybeNotLoaded = await possibleLoadFailures(
-      repository,
-      isLoadChecked ? [] : vanished,
-      connection?.info?.server_id,
-    );
+    const maybeNotLoaded = await possibleLoadFailures(repository, isLoadChecked ? [] : vanished, connection?.info);
     unexpected.push(...vanishedSince(await restores.reallyGone(vanished), maybeNotLoaded));
     if (unlisted) unexpected.push(unlisted);
     const planned: (PlannedStream | FailedStream)[] = [...silent];

@@ -37,7 +37,8 @@ export async function findLoadFailures(
 ): Promise<LoadFailures> {
   // An imported API has the streams of another account, whose name is unknown.
   const isImportedApi = api.prefix !== "$JS.API" && !domainPrefix.test(api.prefix);
-  if (names.length === 0 || !borrowSystem || isImportedApi) return { streams: new Set(), isComplete: names.length === 0 };
+  if (names.length === 0 || !borrowSystem || isImportedApi)
+    return { streams: new Set(), isComplete: names.length === 0 };
   try {
     await using borrowed = await borrowSystem(context);
     const link = {
@@ -57,7 +58,12 @@ export async function findLoadFailures(
 }
 
 /** The same for one server, without a session in the account. Throws what `askOne` throws. */
-export async function askLoadFailures(link: SystemLink, serverId: string, account: string, names: readonly string[]): Promise<LoadFailures> {
+export async function askLoadFailures(
+  link: SystemLink,
+  serverId: string,
+  account: string,
+  names: readonly string[],
+): Promise<LoadFailures> {
   return parseLoadFailures(await askOne(link, serverId, "HEALTHZ", { details: true, account }), account, names);
 }
 

@@ -209,11 +209,7 @@ export class Accidents {
       session,
       absent.map(({ stream }) => stream),
     );
-    const doubtful = await possibleLoadFailures(
-      repository,
-      isComplete ? [] : absent,
-      session.api.connection.info?.server_id,
-    );
+    const doubtful = await possibleLoadFailures(repository, isComplete ? [] : absent, session.api.connection.info);
     return accidents.map((found, index) => {
       const isLatest = accidents[index - 1]?.stream !== found.stream;
       if (!isLatest || found.kind !== "deleted") return found;

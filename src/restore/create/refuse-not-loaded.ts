@@ -31,10 +31,11 @@ export async function findCreationRefusals(
   if (!error) return new Map([...streams].map((stream) => [stream, failedToLoad(stream)]));
   // A slow server may still name the stream, and a retry is cheap. A system user that cannot log in or ask is like
   // none at all, and must not block a recovery. Nor must a cluster, which creates its assigned streams again itself.
-  const isStandalone = !session.api.connection.info?.cluster;
+  const { cluster, server_name: serverName } = session.api.connection.info ?? {};
+  // A standalone leaf node reports its own name as its cluster.
+  const isStandalone = !cluster || cluster === serverName;
   const isUnanswered = error.code === "TIMEOUT" && error.context.subject !== undefined;
-  if (isStandalone && isUnanswered)
-    return new Map(names.map((name) => [name, error]));
+  if (isStandalone && isUnanswered) return new Map(names.map((name) => [name, error]));
   const text = `Cannot check for streams that failed to load: ${error.message}`;
   if (isStandalone) context.onEvent?.({ kind: "notice", stream: names[0] ?? "", text });
   return new Map();

@@ -1,5 +1,5 @@
-import { askLoadFailures, failedToLoad } from "../../jetstream/accounts/load-failures.ts";
 import { asRelightError } from "../../errors.ts";
+import { askLoadFailures, failedToLoad } from "../../jetstream/accounts/load-failures.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -94,7 +94,11 @@ export async function planStreams(
     return { action: "merge" };
   };
   const state = { ifExists: run.choices.ifExists, isContinued: run.options.continues !== undefined };
-  const notLoaded = await findNotLoaded(run, identity, streams.map(({ stream }) => stream));
+  const notLoaded = await findNotLoaded(
+    run,
+    identity,
+    streams.map(({ stream }) => stream),
+  );
   const all = new Map<SiteStream, PlannedWithDemand>();
   for (const one of shared.ordered.toSorted((a, b) => Number(run.isDeleted(a)) - Number(run.isDeleted(b)))) {
     try {
@@ -121,7 +125,8 @@ export async function planStreams(
 async function findNotLoaded(run: SiteRun, identity: string, names: readonly string[]): Promise<ReadonlySet<string>> {
   const standalone = run.hostsOf(identity).find(({ isClustered }) => !isClustered);
   const { account } = splitIdentity(identity);
-  const failures = standalone && (await askLoadFailures(run.link, standalone.id, account, names).catch(unlessCancelled));
+  const failures =
+    standalone && (await askLoadFailures(run.link, standalone.id, account, names).catch(unlessCancelled));
   return failures?.streams ?? new Set();
 }
 
