@@ -5,7 +5,7 @@
 // were undone".
 //
 // npm run soak -- accidents --installation all|single,accounts,operator,leaves,regions [--server-version 2.15,2.10]
-// [--accident purge,deletion,key,consumer,replacement,disk] [--via cli,web] [--parallel 6] [--verbose]
+// [--accident purge,deletion,key,consumer,replacement,disk] [--via cli,agent,web] [--parallel 6] [--verbose]
 // Plays each accident in each kind of installation, next to decoy streams of the same name, and prints a table.
 
 import { parseArgs } from "node:util";

@@ -90,13 +90,13 @@ function renderTable(version: string, allResults: readonly CellResult[]): string
     const failed = played.filter((result) => !hasPassed(result));
     if (played.length === 0) return "-";
     if (failed.length === 0) return "ok";
-    return failed.length === interfaceKinds.length ? "FAIL both" : `FAIL ${failed[0]?.cell.via}`;
+    return `FAIL ${failed.length}/${played.length}`;
   };
   const rows = [
     [version, ...accidentKinds],
     ...installationKinds.map((kind) => [kind, ...accidentKinds.map((accident) => renderEntry(kind, accident))]),
   ];
-  const widths = [10, ...accidentKinds.map((accident) => Math.max(accident.length, "FAIL both".length) + 2)];
+  const widths = [10, ...accidentKinds.map((accident) => Math.max(accident.length, "FAIL 3/3".length) + 2)];
   return rows
     .map((row) =>
       row

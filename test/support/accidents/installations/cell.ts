@@ -3,8 +3,11 @@ import type { InstallationKind } from "./installation.ts";
 export const accidentKinds = ["purge", "deletion", "key", "consumer", "replacement", "disk"] as const;
 export type AccidentKind = (typeof accidentKinds)[number];
 
-/** How the operator recovers: with commands, or through the API of the agent's web UI. */
-export const interfaceKinds = ["cli", "web"] as const;
+/**
+ * How the operator recovers. `cli`: with commands, and without an agent. `agent`: by pasting the commands of the agent's
+ * alarms and of the web UI's plans, which have connection flags. `web`: through the API of the web UI.
+ */
+export const interfaceKinds = ["cli", "agent", "web"] as const;
 export type InterfaceKind = (typeof interfaceKinds)[number];
 
 /** One accident in one kind of installation: a cell of the soak's table. */

@@ -2,7 +2,7 @@ import { ExitCode } from "../../../../src/errors.ts";
 import type { PageClient } from "../../page-client.ts";
 import { inTemporaryDirectory } from "../../temporary-directory.ts";
 import { causeAccident, type Damage } from "./cause-accident.ts";
-import type { Cell, CellResult } from "./cell.ts";
+import { type Cell, type CellResult, interfaceKinds } from "./cell.ts";
 import type { Tenant } from "./installation.ts";
 import { compareDecoy, type DecoyState, judgeCopy, judgeTarget, readDecoy, subtract } from "./judge-cell.ts";
 import { needsClusterRecovery, recoverByCommand } from "./recover-by-command.ts";
@@ -36,14 +36,14 @@ async function playInHome(cells: readonly Cell[], home: string): Promise<CellRes
   const installation = await startInstallation(kind, host);
   const scenes = cells.map((cell) => new Scene(cell, installation));
   await Promise.all(scenes.map((scene) => scene.create()));
-  const needsWebUi = cells.some(({ via }) => via === "web");
+  const needsWebUi = cells.some(({ via }) => via !== "cli");
   const webAddress = await setUpRelight(host, installation, needsWebUi);
   let page: PageClient | undefined;
   // Recoveries run one after another. Copies take long to reconnect, so the cells wait for them concurrently.
   const results: Promise<CellResult>[] = [];
-  // Commands come first, because a running agent would race their backups, and change the hints of their alarms.
-  for (const scene of scenes.toSorted((first, second) => first.cell.via.localeCompare(second.cell.via))) {
-    if (scene.cell.via === "web") page ??= await openWebUi(host, installation, webAddress);
+  // The cells without an agent come first, because an agent changes the commands in their alarms.
+  for (const scene of interfaceKinds.flatMap((via) => scenes.filter(({ cell }) => cell.via === via))) {
+    if (scene.cell.via !== "cli") page ??= await openWebUi(host, installation, webAddress);
     const terminal = new Terminal(home);
     const recovery = playRecovery(scene, terminal, page);
     const verdict = recovery.then((outcome) => judgeOutcome(scene, outcome)).catch((error) => [messageOf(error)]);

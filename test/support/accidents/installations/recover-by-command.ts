@@ -1,4 +1,5 @@
 import { ExitCode } from "../../../../src/errors.ts";
+import { eventually } from "../../eventually.ts";
 import { summaryOf } from "../../relight-process.ts";
 import type { Damage } from "./cause-accident.ts";
 import { overwrittenKey, type Scene } from "./scene.ts";
@@ -24,17 +25,15 @@ export async function recoverByCommand(scene: Scene, damage: Damage, terminal: T
       return await terminal.confirm(["restore", "latest", target, "--if-exists", "replace"]);
     case "consumer": {
       const { stdout } = await terminal.run(["undo"]);
-      const command = findCommands(stdout, ["undo"]).find((args) => args[1]?.endsWith(scene.stream));
-      return await terminal.confirm(command ?? noCommand("relight undo", stdout));
+      const command = findCommands(stdout).find((args) => args[1]?.endsWith(scene.stream));
+      if (!command) throw new Error(`relight undo does not list the consumer: ${stdout}`);
+      return await terminal.confirm(command);
     }
     default: {
       if (needsClusterRecovery(scene)) return await followClusterStatus(terminal);
       const readAlarms = async (): Promise<readonly ShownAlarm[]> =>
         summaryOf(await terminal.run(["status", "--json"], [ExitCode.ok, ExitCode.failed])).alarms as ShownAlarm[];
-      await resolveAlarms(scene, readAlarms, async ({ cure }) => {
-        const [command] = findCommands(cure, ["undo", "restore"]);
-        await terminal.confirm(command ?? noCommand("the alarm", cure));
-      });
+      await resolveAlarms(scene, readAlarms, ({ cure }) => terminal.paste(cure));
     }
   }
 }
@@ -51,22 +50,22 @@ export async function resolveAlarms(
   // A lost disk has servers of its own, so all alarms belong to it.
   const isOfScene = ({ kind, stream }: ShownAlarm): boolean =>
     kind === "history" && (scene.cell.accident === "disk" || stream === scene.stream);
-  const maxSteps = scene.cell.accident === "disk" ? 1 + scene.installation.decoys.length + scene.copies.length : 1;
-  for (let step = 0; ; step++) {
-    const alarm = (await readAlarms()).find(isOfScene);
-    if (!alarm && step === 0) throw new Error("no alarm reports the loss");
-    if (!alarm) return;
-    if (step === maxSteps) throw new Error(`the alarm remains: ${alarm.id}`);
+  const readSceneAlarms = async (): Promise<readonly ShownAlarm[]> => (await readAlarms()).filter(isOfScene);
+  let alarms = await readSceneAlarms();
+  if (alarms.length === 0) throw new Error("no alarm reports the loss");
+  for (let [alarm] = alarms; alarm; [alarm] = alarms) {
+    const openCount = alarms.length;
     await resolve(alarm);
+    // An agent learns of a command's restore only when it next reads the repository.
+    alarms = await eventually(async () => {
+      const remaining = await readSceneAlarms();
+      if (remaining.length >= openCount) throw new Error(`the alarm remains: ${remaining[0]?.id}`);
+      return remaining;
+    }, 1_000);
   }
 }
 
 async function followClusterStatus(terminal: Terminal): Promise<void> {
   const { stdout } = await terminal.run(["cluster", "status"], [ExitCode.ok, ExitCode.failed, ExitCode.incomplete]);
-  const [command] = findCommands(stdout, ["cluster apply", "undo", "restore"]);
-  await terminal.confirm(command ?? noCommand("relight cluster status", stdout));
-}
-
-function noCommand(source: string, text: string): never {
-  throw new Error(`${source} prints no command: ${text}`);
+  await terminal.paste(stdout);
 }

@@ -13,7 +13,7 @@ import { needsClusterRecovery, resolveAlarms, type ShownAlarm } from "./recover-
 import { consumerName, overwrittenKey, type Scene } from "./scene.ts";
 import { findCommands, type Terminal } from "./terminal.ts";
 
-/** Recovers with the requests that the buttons of the web UI send. */
+/** Recovers with the requests that the buttons of the web UI send, or with the commands that it shows next to them. */
 export async function recoverInWebUi(
   scene: Scene,
   damage: Damage,
@@ -21,7 +21,16 @@ export async function recoverInWebUi(
   page: PageClient,
 ): Promise<void> {
   const target = { account: scene.installation.victim.id, stream: scene.stream };
-  const execute = (path: string, request: object): Promise<void> => planAndExecute(page, terminal, path, request);
+  const pastesCommands = scene.cell.via === "agent";
+  const execute = async (path: string, request: object): Promise<void> => {
+    terminal.transcript.push(`POST ${path} ${JSON.stringify(request)}`);
+    const plan = await page.post<RestorePlanDocument>(path, request);
+    await (pastesCommands ? terminal.paste(plan.command) : executePlan(page, terminal, plan));
+  };
+  const resolveAlarm = async ({ cure, incident, account, stream }: ShownAlarm): Promise<void> => {
+    if (pastesCommands) return await terminal.paste(cure);
+    await execute("/api/undo/plan", incident ? { incident } : { account, stream });
+  };
   switch (scene.cell.accident) {
     case "key":
       return await execute("/api/undo/plan", { ...target, key: overwrittenKey, to: damage.before });
@@ -29,13 +38,11 @@ export async function recoverInWebUi(
       return await execute("/api/restore/plan", { ...target, at: null, as: null, replace: true });
     case "consumer":
       return await execute("/api/undo/plan", { ...target, consumer: consumerName });
-    default:
-      if (needsClusterRecovery(scene)) return await recoverCluster(page, terminal);
-      await resolveAlarms(
-        scene,
-        () => readAlarms(page),
-        ({ incident, account, stream }) => execute("/api/undo/plan", incident ? { incident } : { account, stream }),
-      );
+    default: {
+      if (!needsClusterRecovery(scene)) return await resolveAlarms(scene, () => readAlarms(page), resolveAlarm);
+      const plan = await page.get<ClusterDocument>("/api/cluster");
+      await (pastesCommands ? terminal.paste(plan.command) : recoverCluster(page, terminal, plan));
+    }
   }
 }
 
@@ -59,19 +66,18 @@ export async function backUpInWebUi(page: PageClient): Promise<void> {
   }, 250);
 }
 
-async function planAndExecute(page: PageClient, terminal: Terminal, path: string, request: object): Promise<void> {
-  terminal.transcript.push(`POST ${path} ${JSON.stringify(request)}`);
-  const { plan, confirm, command, refusals, warnings } = await page.post<RestorePlanDocument>(path, request);
+async function executePlan(page: PageClient, terminal: Terminal, document: RestorePlanDocument): Promise<void> {
+  const { plan, confirm, command, refusals, warnings } = document;
   terminal.transcript.push(...warnings.map((warning) => `  ${warning}`));
   if (refusals.length > 0) throw new Error(`the web UI refuses: ${JSON.stringify(refusals)}`);
   // The web UI's plan is prose. The command next to it must work too, and announces duplicates as JSON.
-  const [args = []] = findCommands(command, ["undo", "restore"]);
+  const [args = []] = findCommands(command);
   await terminal.run([...args, "--dry-run", "--json"]);
   await awaitJob(page, terminal, await page.post<JobDocument>("/api/restore", { plan, confirm }));
 }
 
-async function recoverCluster(page: PageClient, terminal: Terminal): Promise<void> {
-  const { plan, confirm, command, summary } = await page.get<ClusterDocument>("/api/cluster");
+async function recoverCluster(page: PageClient, terminal: Terminal, document: ClusterDocument): Promise<void> {
+  const { plan, confirm, command, summary } = document;
   terminal.transcript.push(`GET /api/cluster: ${command}`);
   if (plan === null) throw new Error(`the web UI offers no recovery: ${summary}`);
   await awaitJob(page, terminal, await page.post<JobDocument>("/api/recover", { plan, confirm }));

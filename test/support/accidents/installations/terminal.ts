@@ -30,6 +30,13 @@ export class Terminal {
     await this.run([...args.filter((arg) => arg !== "--yes"), "--yes", "--json"]);
   }
 
+  /** Runs the first recovery command in a text that Relight has printed. */
+  async paste(text: string): Promise<void> {
+    const [command] = findCommands(text);
+    if (!command) throw new Error(`no command is offered: ${text}`);
+    await this.confirm(command);
+  }
+
   #recordPlans(stdout: string): void {
     const notes = new Set<string>();
     const visit = (key: string, value: unknown): unknown => {
@@ -46,10 +53,10 @@ export class Terminal {
   }
 }
 
-/** The arguments of each `relight` command in a text that starts with one of these verbs. */
-export function findCommands(text: string, verbs: readonly string[]): string[][] {
+/** The arguments of each recovery command in a text. */
+export function findCommands(text: string): string[][] {
   const unwrapped = text.replaceAll(/\\\n\s*/g, "");
-  const commands = unwrapped.matchAll(new RegExp(`relight ((?:${verbs.join("|")})\\b[^\`\\n]*)`, "g"));
+  const commands = unwrapped.matchAll(/relight ((?:undo|restore|cluster apply)\b[^`\n]*)/g);
   return [...commands].map(([, line = ""]) =>
     (line.match(/(?:'[^']*'|[^\s'])+/g) ?? []).map((word) => word.replaceAll("'", "")),
   );
