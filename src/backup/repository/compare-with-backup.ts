@@ -33,13 +33,16 @@ const smallBytes = 4 * 1024 * 1024;
  * unchanged stream. Throws if a request to the server fails.
  */
 export async function compareWithBackup(
-  { session, started, now }: Pick<StoreContext, "session" | "started" | "now">,
+  { session, started, now, isSafety }: Pick<StoreContext, "session" | "started" | "now" | "isSafety">,
   listed: StreamInfo,
   known: StreamRecord | undefined,
 ): Promise<ComparedStream> {
   const isStill = known !== undefined && isSameStream(known, listed);
   const asked = isStill ? { info: listed, takenAt: started } : await seeStream(session, listed.config.name, now);
-  const ofConsumers = { ...(await readConsumers(session, asked.info, known)), beforeConsumers: asked.info };
+  const ofConsumers = {
+    ...(await readConsumers(session, asked.info, known, { isSafety })),
+    beforeConsumers: asked.info,
+  };
   const { consumers } = ofConsumers;
   if (known === undefined) return { seen: asked, ...ofConsumers, isUnchanged: false, disagrees: false };
   const exact = await listedState(session, asked, now);
@@ -58,11 +61,15 @@ export async function readConsumers(
   session: Session,
   { config, state }: Pick<StreamInfo, "config" | "state">,
   known: Pick<StreamRecord, "consumers"> | undefined,
+  { isSafety }: Pick<StoreContext, "isSafety"> = {},
 ): Promise<Pick<ComparedStream, "consumers" | "missing" | "unlistedConsumers">> {
   const stored = new Map(known?.consumers.map((one) => [one.name, one]));
   // A server that restarts without a meta leader may not know its consumers yet, so only a list proves a deletion.
   if (state.consumer_count === 0 && stored.size === 0) return { consumers: [], missing: [] };
-  const { consumers, missing, isPartial } = await listConsumers(session, config.name, [...stored.keys()]);
+  const { consumers, missing, isPartial } = await listConsumers(session, config.name, {
+    knownNames: [...stored.keys()],
+    isSafety,
+  });
   const unlistedConsumers = isPartial ? state.consumer_count - stored.size : 0;
   const keepingState = (now: ConsumerInfo): StoredConsumer => {
     const was = stored.get(now.name);
@@ -82,12 +89,13 @@ export async function readConsumers(
 async function listConsumers(
   { api }: Session,
   stream: string,
-  knownNames: readonly string[],
+  { knownNames, isSafety }: { readonly knownNames: readonly string[] } & Pick<StoreContext, "isSafety">,
 ): Promise<ConsumerList & { readonly isPartial?: true }> {
   try {
     return await api.consumers(stream);
   } catch (error) {
-    if (!isUnansweredList(error)) throw error;
+    // A restore deletes the stream after its safety backup, so that backup must have every consumer.
+    if (isSafety || !isUnansweredList(error)) throw error;
     return { ...(await api.consumersByName(stream, knownNames)), isPartial: true };
   }
 }
