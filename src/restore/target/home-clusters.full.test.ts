@@ -33,30 +33,57 @@ async function startSuperCluster(version: string, stack: AsyncDisposableStack): 
   );
 }
 
-for (const [version, ifExists] of [
-  ["2.12", "merge"],
-  ["2.15", "fail"],
-] as const) {
-  it(`restores each stream of a super-cluster into the cluster that it was in, on ${version} (${ifExists})`, async () => {
+const configs = {
+  ONE: {},
+  TWO: { num_replicas: 2 },
+  MEMORY: { storage: "memory" },
+  SEALED: {},
+  QUEUE: { retention: "interest", num_replicas: 2 },
+};
+const names = Object.keys(configs);
+
+for (const version of ["2.10", "2.12", "2.15"]) {
+  it(`restores each stream of a supercluster into its own cluster, on ${version}`, async () => {
     await using stack = new AsyncDisposableStack();
     const [east, , west] = (await startSuperCluster(version, stack)) as [LocalServer, LocalServer, LocalServer];
     const nc = await connect({ servers: west.url, user: "app", pass: "p" });
     stack.defer(() => nc.close());
-    const configs = { ONE: {}, TWO: { num_replicas: 2 }, MEMORY: { storage: "memory" } };
     for (const [name, config] of Object.entries(configs)) {
       await eventually(() => jsRequest(nc, `STREAM.CREATE.${name}`, { name, subjects: [name], ...config }), 500);
+      const worker = { stream_name: name, config: { durable_name: "worker", ack_policy: "explicit" } };
+      await eventually(() => jsRequest(nc, `CONSUMER.CREATE.${name}.worker`, worker), 500);
       await eventually(() => publishOne(nc, { subject: name, payload: "x", headers: [["Nats-Msg-Id", "1"]] }), 500);
     }
+    await jsRequest(nc, "STREAM.UPDATE.SEALED", { name: "SEALED", subjects: ["SEALED"], sealed: true });
     const relight = await commandsIn(east);
-    const flags = `--all-accounts -s ${east.url} --system-user sys --system-password p --user app --password p`.split(
-      " ",
-    );
-    await eventually(() => relight(0, "backup", flags), 1_000);
-    for (const name of Object.keys(configs)) await jsRequest(nc, `STREAM.DELETE.${name}`);
-    await relight(0, "restore", "latest", "--yes", "--if-exists", ifExists, flags);
-    for (const name of Object.keys(configs)) {
-      const { cluster, config, state } = await jsRequest<StreamInfo>(nc, `STREAM.INFO.${name}`);
-      assert.deepEqual([name, cluster?.name, config.placement, state.messages], [name, "west", undefined, 1]);
-    }
+    const user = `-s ${east.url} --user app --password p`.split(" ");
+    const site = [...user, ..."--all-accounts --system-user sys --system-password p".split(" ")];
+    await eventually(() => relight(0, "backup", site), 1_000);
+    const deleteAll = async (): Promise<void> => {
+      for (const name of names) await jsRequest(nc, `STREAM.DELETE.${name}`);
+    };
+    const assertAtHome = async (step: string): Promise<void> => {
+      for (const name of names) {
+        const { cluster, config, state } = await jsRequest<StreamInfo>(nc, `STREAM.INFO.${name}`);
+        const found = [cluster?.name, config.placement, state.messages, config.sealed];
+        assert.deepEqual(found, ["west", undefined, 1, name === "SEALED"], `${name} after ${step}`);
+      }
+    };
+
+    await deleteAll();
+    await relight(0, "restore", "latest", "--yes", site);
+    await assertAtHome("a site restore");
+    // No stream is left in west, so only its servers can show that it is available.
+    await deleteAll();
+    await relight(0, "restore", "latest", user);
+    await assertAtHome("a restore without the system account");
+    await relight(0, "restore", "latest", "--if-exists", "replace", "--safety-snapshot", user);
+    await assertAtHome("a replacement");
+    await deleteAll();
+    await relight(0, "restore", "latest", "--yes", "--if-exists", "merge", user);
+    await assertAtHome("a merge of deleted streams");
+    await jsRequest(nc, "STREAM.PURGE.TWO");
+    await relight(0, "undo", "TWO", "--yes", user);
+    await assertAtHome("an undo");
   });
 }
