@@ -19,8 +19,8 @@ import { settleMqtt } from "./mqtt/settle-mqtt.ts";
 import { withMqttCheck } from "./mqtt/with-mqtt-check.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import { attachLeftSources } from "./send/copies/continue-copies.ts";
-import { findRelatives } from "./target/find-relatives.ts";
-import { checkAccounts, resolveTargets } from "./target/observe-targets.ts";
+import { locateStreams } from "./target/locate-streams.ts";
+import { checkAccounts } from "./target/observe-targets.ts";
 
 export type { StreamRestoreResult };
 
@@ -63,11 +63,10 @@ export async function restoreWithoutWaiting(
   // Before the streams are looked at: against a later backup, they would seem to have gone back.
   const backups = choices.dryRun ? undefined : await readKnownBackups(job, sources);
   const seen = shared.target ?? (await observeTarget(session));
-  const resolved = await resolveTargets(job, sources, seen);
   const otherAccounts = opened.use(new SessionsByIdentity(job.context, options.logins));
-  const elsewhere = shared.elsewhere ?? (await findRelatives(job, new Set(resolved.keys()), otherAccounts));
-  for (const [name, one] of resolved)
-    resolved.set(name, { ...one, warnings: [...one.warnings, ...(elsewhere?.warnings.get(name) ?? [])] });
+  const located = { sources, observed: seen, elsewhere: shared.elsewhere, otherAccounts };
+  const { resolved, elsewhere } = await locateStreams(job, located);
+  job.externalCopies = elsewhere?.copies ?? [];
   options.onTargets?.([...resolved.values()]);
   const target = { ...(choices.dryRun ? seen : await attachLeftSources(session.api, seen)), resolved };
   job.review = backups && new LossCheck(job, backups, target);

@@ -10,12 +10,13 @@ import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { SafetyPlace } from "../journal/safety/safety-place.ts";
 import type { Choices } from "../plan/choices.ts";
 import { joinFindings, withFaults } from "../plan/fault.ts";
+import type { LiveCopy } from "../plan/live-copies.ts";
 import type { LossReport } from "../plan/loss-report.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { Connections } from "../send/connections.ts";
 import { withStoppedStreams } from "../send/full-disk.ts";
-import type { CopyPatience } from "./around/check-copies.ts";
+import { type CopyPatience, checkExternalMirrors } from "./around/check-copies.ts";
 import { checkSendersSince } from "./around/check-sender.ts";
 import { checkSurroundings, noteSurroundings, type Surroundings } from "./around/surroundings.ts";
 import { JobMeter } from "./job-meter.ts";
@@ -70,6 +71,8 @@ export class RestoreJob implements AsyncDisposable {
   readonly results: StreamRestoreResult[] = [];
   /** Set before any work runs, unless this is a dry run. */
   review: LossReview | undefined;
+  /** The mirrors and sources in other accounts and domains. Set before any work runs. */
+  externalCopies: readonly LiveCopy[] = [];
   /** By the monotonic clock. */
   readonly openedAt: number;
   readonly #opened = new ResourceStack();
@@ -212,6 +215,7 @@ export class RestoreJob implements AsyncDisposable {
       done.outcome,
       awaySince ? await checkSendersSince(context, session.api, done.info, Date.parse(awaySince)) : {},
       before ? await checkSurroundings(context, session.api, before, after) : {},
+      before ? await checkExternalMirrors(session.api, done.info, this.externalCopies) : {},
     ]);
     return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
   }

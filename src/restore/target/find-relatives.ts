@@ -16,6 +16,7 @@ import type { RestoreJob } from "../job/restore-job.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
+import type { PossibleOrigin } from "./earlier-origins.ts";
 import { OriginFinder } from "./find-origins.ts";
 import { type ExternalCopy, readExternalCopies, uncheckedCopyText } from "./read-external-copies.ts";
 
@@ -32,6 +33,11 @@ interface ResolvedLink extends ExternalLink {
   readonly origins: readonly string[];
 }
 
+export interface Relatives extends Elsewhere {
+  /** The streams in other accounts and domains that the restored streams copy. */
+  readonly origins: readonly PossibleOrigin[];
+}
+
 const concurrency = 16;
 
 /**
@@ -43,7 +49,7 @@ export async function findRelatives(
   job: RestoreJob,
   names: ReadonlySet<string>,
   sessions: SessionsByIdentity,
-): Promise<Elsewhere | undefined> {
+): Promise<Relatives | undefined> {
   const { repository, recordIn } = job.options;
   if (repository) return await findInRepository(job, repository, names, sessions);
   // The restore of a directory must work while the repository's store is down.
@@ -55,7 +61,7 @@ async function findInRepository(
   repository: Repository,
   names: ReadonlySet<string>,
   sessions: SessionsByIdentity,
-): Promise<Elsewhere | undefined> {
+): Promise<Relatives | undefined> {
   const account = await job.log.account();
   const [entries, site] = await Promise.all([
     latestEntries(repository).catch(unlessUnreadable),
@@ -85,11 +91,12 @@ async function findInRepository(
     const warning = uncheckedCopyText(name, "only the system account can tell from which account");
     warnings.set(source.name, [...(warnings.get(source.name) ?? []), warning]);
   }
-  const fromOrigins = job.choices.ifExists === "merge" ? resolved.filter(({ copy }) => isRestored(copy)) : [];
+  const origins = resolved.filter(({ copy }) => isRestored(copy)).flatMap((link) => originOf(link, sessions) ?? []);
   return {
     copies: found.copies,
     warnings,
-    renumbered: await renumberedOrigins(repository, fromOrigins),
+    origins,
+    renumbered: await renumberedOrigins(repository, job.choices.ifExists === "merge" ? origins : []),
     // A restore into one account leaves the streams of other accounts in place.
     takeCopiesAway: async () => [],
     wasTakenAway: () => false,
@@ -161,16 +168,24 @@ function externalCopies(
   });
 }
 
+/** Undefined unless exactly one stream can be the origin. */
+function originOf({ source, origins }: ResolvedLink, sessions: SessionsByIdentity): PossibleOrigin | undefined {
+  const [key, other] = origins;
+  if (key === undefined || other !== undefined) return undefined;
+  const findLive = async () => (await sessions.open(key.slice(0, -source.name.length - 1))).api.findStream(source.name);
+  return { key, nameInHeaders: originInHeaders(source), readLive: () => findLive().catch(unlessCancelled) };
+}
+
 /** How the last merge of each origin has moved its messages. A copy that is merged later has to follow that. */
 async function renumberedOrigins(
   repository: Repository,
-  links: readonly ResolvedLink[],
+  origins: readonly PossibleOrigin[],
 ): Promise<Map<string, Renumbering>> {
-  const restores = links.length > 0 ? await readRestores(repository) : [];
+  const restores = origins.length > 0 ? await readRestores(repository) : [];
   const renumbered = new Map<string, Renumbering>();
-  for (const { source, origins } of links.filter((link) => link.origins.length === 1)) {
-    const moved = restores.findLast((restore) => keyOf(restore) === origins[0])?.renumbered;
-    if (moved) renumbered.set(originInHeaders(source), { ...moved, since: BigInt(moved.since) });
+  for (const { key, nameInHeaders } of origins) {
+    const moved = restores.findLast((restore) => keyOf(restore) === key)?.renumbered;
+    if (moved) renumbered.set(nameInHeaders, { ...moved, since: BigInt(moved.since) });
   }
   return renumbered;
 }

@@ -77,13 +77,13 @@ for (const version of ["2.10", "2.12", "2.15"]) {
     await deleteAll();
     await relight(0, "restore", "latest", user);
     await assertAtHome("a restore without the system account");
-    await relight(0, "restore", "latest", "--if-exists", "replace", "--safety-snapshot", user);
-    await assertAtHome("a replacement");
     await deleteAll();
     await relight(0, "restore", "latest", "--yes", "--if-exists", "merge", user);
     await assertAtHome("a merge of deleted streams");
     await jsRequest(nc, "STREAM.PURGE.TWO");
     await relight(0, "undo", "TWO", "--yes", user);
     await assertAtHome("an undo");
+    await relight(0, "restore", "latest", "--if-exists", "replace", "--safety-snapshot", user);
+    await assertAtHome("a replacement");
   });
 }

@@ -8,6 +8,7 @@ import { type Context, clockOf, uncancelled } from "../../../system/context.ts";
 import { until } from "../../../system/until.ts";
 import { shortNameList } from "../../../text/text.ts";
 import type { Fault, Findings } from "../../plan/fault.ts";
+import { copyName, type LiveCopy } from "../../plan/live-copies.ts";
 
 /** How long a job still waits for copies, for all its streams together. */
 export interface CopyPatience {
@@ -49,7 +50,7 @@ export async function checkCopies(
   await until(uncancelled(context), { withinMs: Math.max(0, patience.leftMs), everyMs: 100 }, look);
   patience.leftMs -= clock.monotonic() - began;
   for (const [name, copy] of mirrors) {
-    const fault = await whyStuck(api, copy, origin).catch(ignoring());
+    const fault = await whyStuck(api, origin, { name, info: copy, api }).catch(ignoring());
     if (fault) faults.push(fault);
     if (fault) waiting.delete(name);
   }
@@ -60,6 +61,23 @@ export async function checkCopies(
     faults,
     notes: first ? [`it is unknown whether ${names} will go on copying, which can take 2 minutes: ${see}`] : [],
   };
+}
+
+/** Finds the mirrors of `origin` in other accounts and domains that cannot continue. Never throws. */
+export async function checkExternalMirrors(
+  api: JetStreamApi,
+  origin: StreamInfo,
+  copies: readonly LiveCopy[],
+): Promise<Partial<Findings>> {
+  const faults: Fault[] = [];
+  for (const copy of copies.filter(({ kind, source }) => kind === "mirror" && source.name === origin.config.name)) {
+    const mirrorApi = copy.home?.api ?? api;
+    const info = await mirrorApi.findStream(copy.info.config.name).catch(ignoring());
+    const fault =
+      info && (await whyStuck(api, origin, { name: copyName(copy), info, api: mirrorApi }).catch(ignoring()));
+    if (fault) faults.push(fault);
+  }
+  return { faults };
 }
 
 /** A copy moves if it has heard from the origin since that was changed, and lacks nothing. Pure. */
@@ -75,34 +93,42 @@ function isMoving({ config, mirror, sources, state }: StreamInfo, origin: Stream
 const createAgainHint = (mirror: string): string =>
   `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${mirror}`}`;
 
+interface Mirror {
+  /** For the operator: see `copyName`. */
+  readonly name: string;
+  readonly info: StreamInfo;
+  /** Of the mirror's account. */
+  readonly api: JetStreamApi;
+}
+
 /** Only what cannot pass by itself. Throws what the API throws. */
-async function whyStuck(api: JetStreamApi, copy: StreamInfo, earlier: StreamInfo): Promise<Fault | undefined> {
-  const { config, state } = copy;
+async function whyStuck(api: JetStreamApi, earlier: StreamInfo, mirror: Mirror): Promise<Fault | undefined> {
+  const { config, state } = mirror.info;
   const origin = await api.streamInfo(earlier.config.name);
   const hint = createAgainHint(config.name);
   if (state.last_seq > origin.state.last_seq) {
     return {
-      text: `its mirror "${config.name}" is ahead of it, and skips messages up to sequence ${state.last_seq}`,
+      text: `its mirror "${mirror.name}" is ahead of it, and skips messages up to sequence ${state.last_seq}`,
       hint,
     };
   }
   // Seen on 2.10.26, where a mirror goes back when it meets an origin that was created again.
   if (state.messages > 0 && state.messages > state.last_seq - state.first_seq + 1)
     return {
-      text: `its mirror "${config.name}" counts more messages than sequences, so the server has damaged it`,
+      text: `its mirror "${mirror.name}" counts more messages than sequences, so the server has damaged it`,
       hint,
     };
-  if (!versionRules(api.serverVersion).mirrorTestsExpectations) return undefined;
+  if (!versionRules(mirror.api.serverVersion).mirrorTestsExpectations) return undefined;
   const transforms = (config.mirror?.subject_transforms ?? []) as readonly { readonly src?: string }[];
   const filters = transforms.length > 0 ? transforms.map(({ src }) => src) : [config.mirror?.filter_subject];
   const firsts = await Array.fromAsync(filters, (filter) =>
     findMessage(api, origin, { seq: state.last_seq + 1, next_by_subj: String(filter || ">") }),
   );
   const [next] = firsts.filter((one) => one !== undefined).sort((a, b) => a.seq - b.seq);
-  const header = next && (await unmetExpectation(api, copy, next));
+  const header = next && (await unmetExpectation(mirror.api, mirror.info, next));
   if (!header) return undefined;
   return {
-    text: `its mirror "${config.name}" has stopped at message ${next.seq}, which has ${header}`,
+    text: `its mirror "${mirror.name}" has stopped at message ${next.seq}, which has ${header}`,
     hint: "Upgrade the mirror's servers to 2.11.5 or newer.",
   };
 }
