@@ -47,10 +47,11 @@ export function startRelight(
   args: readonly string[],
   entry = relightEntry(),
   variables: Readonly<Record<string, string>> = {},
+  directory?: string,
 ): RelightProcess {
   const [program, ...first] = relightCommand(entry);
   noteCommand(args);
-  return start(home, program, [...first, ...args], variables);
+  return start(home, program, [...first, ...args], variables, directory);
 }
 
 /** `relightCommand` as words of a shell. */
@@ -76,8 +77,15 @@ function environment(home: string): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(kept), RELIGHT_CACHE: cache, HOME: home, XDG_CONFIG_HOME: home };
 }
 
-function start(home: string, program: string, args: readonly string[], variables = {}): RelightProcess {
+function start(
+  home: string,
+  program: string,
+  args: readonly string[],
+  variables = {},
+  directory?: string,
+): RelightProcess {
   const child = spawn(program, args, {
+    cwd: directory,
     env: { ...environment(home), ...variables },
     stdio: ["ignore", "pipe", "pipe"],
   });
@@ -95,11 +103,11 @@ function start(home: string, program: string, args: readonly string[], variables
 }
 
 /** Runs `relight` to its end. Commands share processes, except in `npm run test:full`. */
-export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
-  if (isLong || testedBinary !== undefined) return startRelight(home, args).ended;
+export function runRelight(home: string, args: readonly string[], directory = process.cwd()): Promise<RelightRun> {
+  if (isLong || testedBinary !== undefined) return startRelight(home, args, undefined, {}, directory).ended;
   noteCommand(args);
   const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
-  return runInSharedProcess(module, { args, directory: process.cwd(), env: environment(home) });
+  return runInSharedProcess(module, { args, directory, env: environment(home) });
 }
 
 /** The last line of JSON output. */

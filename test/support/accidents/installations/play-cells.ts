@@ -73,7 +73,7 @@ async function playRecovery(scene: Scene, terminal: Terminal, page: PageClient |
   const recover = async (): Promise<void> => {
     // A backup detects the accident. A replacement needs the backup from before it to be the latest one.
     const needsBackup = scene.cell.accident !== "replacement" && !needsClusterRecovery(scene);
-    if (needsBackup && page) await backUpInWebUi(page);
+    if (needsBackup && page) await backUpInWebUi(page, scene);
     if (needsBackup && !page) await terminal.run(["backup", "--json"], [ExitCode.ok, ExitCode.diverged]);
     await (page ? recoverInWebUi(scene, damage, terminal, page) : recoverByCommand(scene, damage, terminal));
   };

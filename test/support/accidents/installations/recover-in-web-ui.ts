@@ -5,6 +5,7 @@ import type {
   JobDocument,
   OverviewDocument,
   RestorePlanDocument,
+  StreamRow,
 } from "../../../../src/web/server/api.ts";
 import { eventually } from "../../eventually.ts";
 import type { PageClient } from "../../page-client.ts";
@@ -50,20 +51,27 @@ async function readAlarms(page: PageClient): Promise<readonly ShownAlarm[]> {
   return (await page.get<OverviewDocument>("/api/overview")).alarms;
 }
 
-/** Presses "Back up now", and waits until the web UI shows that backup. */
-export async function backUpInWebUi(page: PageClient): Promise<void> {
+/**
+ * Presses "Back up now" until the web UI shows a backup of every tenant from after the accident. One press may not be
+ * enough after a server's restart, because the agent's connections return one by one.
+ */
+export async function backUpInWebUi(page: PageClient, { installation }: Scene): Promise<void> {
   const waitUntilIdle = (): Promise<void> =>
     eventually(async () => assert.equal((await page.get<AgentDocument>("/api/agent")).backups?.isRunning, false), 250);
   // A backup that is already running may have read the stream before the accident.
   await waitUntilIdle();
-  const pressedAt = Date.now();
-  await page.post("/api/backups", {});
-  await waitUntilIdle();
+  const firstPress = Date.now();
+  const isFresh = ({ safeUntil }: StreamRow): boolean => Date.parse(safeUntil) >= firstPress;
   await eventually(async () => {
+    await page.post("/api/backups", {});
+    await waitUntilIdle();
     const { streams } = await page.get<OverviewDocument>("/api/overview");
-    const isFresh = streams.some(({ safeUntil }) => Date.parse(safeUntil) >= pressedAt);
-    assert.ok(isFresh, "the web UI shows no new backup");
-  }, 250);
+    for (const tenant of [installation.victim, ...installation.decoys].filter(({ isBackedUp }) => isBackedUp)) {
+      const rows = streams.filter(({ account }) => account === tenant.id);
+      const isCovered = rows.some(isFresh) || rows.every(({ vanishedAt }) => vanishedAt !== null);
+      assert.ok(isCovered, `the web UI shows no new backup of ${tenant.name}`);
+    }
+  }, 1_000);
 }
 
 async function executePlan(page: PageClient, terminal: Terminal, document: RestorePlanDocument): Promise<void> {
