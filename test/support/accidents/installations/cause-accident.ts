@@ -24,10 +24,11 @@ export interface Damage {
 export async function causeAccident(scene: Scene): Promise<Damage> {
   const { stream, backedUp } = scene;
   const { victim, decoys } = scene.installation;
+  const beforeLate = await markTime();
   const late = await scene.publish(victim, "late", 5);
   await scene.waitForCopies(late);
   const copied = [...backedUp, ...late];
-  const damage = { required: backedUp, optional: late, copied, wipedTenants: [], before: new Date().toISOString() };
+  const damage = { required: backedUp, optional: late, copied, wipedTenants: [], before: await markTime() };
   switch (scene.cell.accident) {
     case "purge":
       await jsRequest(victim.connection, `STREAM.PURGE.${stream}`);
@@ -36,8 +37,6 @@ export async function causeAccident(scene: Scene): Promise<Damage> {
       await jsRequest(victim.connection, `STREAM.DELETE.${stream}`);
       return damage;
     case "key": {
-      // `before` has only milliseconds, and must be earlier than the overwrite.
-      await sleep(5);
       const overwrite = await scene.publish(victim, "bad", 1, overwrittenKey);
       return { ...damage, required: [...copied, ...overwrite, ...backedUp.slice(0, 1)], optional: [] };
     }
@@ -47,7 +46,7 @@ export async function causeAccident(scene: Scene): Promise<Damage> {
       return { ...damage, required: copied, optional: [] };
     case "replacement":
       // The late messages are the accident: the operator wants the stream without them.
-      return { ...damage, optional: [] };
+      return { ...damage, optional: [], before: beforeLate };
     case "disk": {
       const wipedTenants = await loseDisk(scene);
       // A cluster creates the stream again by itself. Elsewhere the application does that.
@@ -56,6 +55,14 @@ export async function causeAccident(scene: Scene): Promise<Damage> {
       return { ...damage, wipedTenants, required: [...backedUp, ...(await scene.publish(victim, "new", 3))] };
     }
   }
+}
+
+/** A time that lies strictly between the messages before and after this call, although it has only milliseconds. */
+async function markTime(): Promise<string> {
+  await sleep(5);
+  const time = new Date().toISOString();
+  await sleep(5);
+  return time;
 }
 
 /** Restarts the victim stream's server with an empty store. Returns the tenants that had no other server. */

@@ -67,6 +67,8 @@ async function playRecovery(scene: Scene, terminal: Terminal, page: PageClient |
   for (const decoy of decoys) decoysBefore.set(decoy, await readDecoy(decoy, scene.stream));
   // Relight recognizes a lost disk by comparing the cluster with an earlier probe.
   if (needsClusterRecovery(scene)) await terminal.run(["cluster", "status"]);
+  // The agent backs up after each restore. Do that now, or the backup could get this cell's late messages.
+  if (page) await backUpInWebUi(page, scene);
   const damage = await causeAccident(scene);
   // After a lost disk, an application has filled these again.
   for (const decoy of decoys) if (!decoy.isBackedUp) decoysBefore.set(decoy, await readDecoy(decoy, scene.stream));

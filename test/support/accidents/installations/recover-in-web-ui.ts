@@ -36,7 +36,7 @@ export async function recoverInWebUi(
     case "key":
       return await execute("/api/undo/plan", { ...target, key: overwrittenKey, to: damage.before });
     case "replacement":
-      return await execute("/api/restore/plan", { ...target, at: null, as: null, replace: true });
+      return await execute("/api/restore/plan", { ...target, at: damage.before, as: null, replace: true });
     case "consumer":
       return await execute("/api/undo/plan", { ...target, consumer: consumerName });
     default: {
@@ -52,7 +52,7 @@ async function readAlarms(page: PageClient): Promise<readonly ShownAlarm[]> {
 }
 
 /**
- * Presses "Back up now" until the web UI shows a backup of every tenant from after the accident. One press may not be
+ * Presses "Back up now" until the web UI shows a backup of every tenant from after this call. One press may not be
  * enough after a server's restart, because the agent's connections return one by one.
  */
 export async function backUpInWebUi(page: PageClient, { installation }: Scene): Promise<void> {
