@@ -11,6 +11,7 @@ import { AccountMap } from "../restore/site/map-accounts.ts";
 import { findStreams, type StreamSelection } from "../source/select-streams.ts";
 import { shortNameList } from "../text/text.ts";
 import { openSite } from "./open-site.ts";
+import { isConfigured } from "./options/configured-options.ts";
 import type { SiteRestoreFlags } from "./options/site-restore-options.ts";
 import { suggestAccount } from "./output/suggest.ts";
 
@@ -45,7 +46,12 @@ export async function openAccountOf(
         )}${command.name() === "restore" && !command.getOptionValue("allAccounts") ? `, or add ${Flag.allAccounts}` : ""}`,
     });
   }
-  await using site = await openSite(command, signal);
+  await using site = await openSite(command, signal).catch((error: unknown) => {
+    if (!isRelightError(error, "CONNECT_FAILED", "AUTH_FAILED") || !isConfigured(command, "viaSystemAccount"))
+      throw error;
+    const hint = `${error.hint} To restore without the system account, pass the ${Flag.context} or ${Flag.creds} of ${account}.`;
+    throw new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
+  });
   const pairs = command.opts<SiteRestoreFlags>().mapAccount;
   const known =
     pairs && ((await readSiteRecord(repository))?.accounts ?? [{ id: splitIdentity(account).account, name: "" }]);
