@@ -20,7 +20,7 @@ import { checkStreams } from "./check-streams.ts";
 import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
 import { describeMeta } from "./describe-meta.ts";
 import { describeServers, spokenOf } from "./describe-servers.ts";
-import { type AccountJwts, withForeignOrigins } from "./find-foreign-origins.ts";
+import { type AccountJwts, withForeignOrigins, withServerImports } from "./find-foreign-origins.ts";
 import { type ConnectedServer, isAlone } from "./servers-here.ts";
 import { probeAsSystem, type SystemView } from "./system-view.ts";
 
@@ -31,7 +31,7 @@ export interface ObserveOptions extends Context {
   readonly others?: readonly JetStreamApi[] | undefined;
   /** Accounts that should be among those, but could not be connected to. Only they could list their dead streams. */
   readonly unopened?: readonly UnopenedAccount[] | undefined;
-  /** Their imports show which streams copy from other accounts. */
+  /** Their imports show which streams copy from other accounts. The servers are asked for those of the others. */
   readonly jwts?: AccountJwts | undefined;
   /** A connection of the system account. Without it no servers are seen, only the account's own streams. */
   readonly system?: NatsConnection | undefined;
@@ -74,7 +74,10 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   );
   const described = await describeAccounts({ system: view, asked, unopened, timeoutMs: streamMs });
   const domain = knownOr(view, undefined)?.servers.find(({ ping }) => ping.server.domain)?.ping.server.domain;
-  const accounts = withForeignOrigins(described, options.jwts ?? [], domain ?? null);
+  const { jwts = [] } = options;
+  const link = system && { system, timeoutMs: streamMs, signal, clock };
+  const importers = link && isKnown(view) ? await withServerImports(link, view, described, jwts) : jwts;
+  const accounts = withForeignOrigins(described, importers, domain ?? null);
   const meta = isUnknown(view) ? view : describeMeta(view.servers);
   const servers = gatherServers({ view, meta, accounts, earlier });
   const names = asked.map((one) => ownAccount(view, one.view));

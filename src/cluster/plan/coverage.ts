@@ -7,6 +7,7 @@ import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup, hasLostMessages, type KnownStream } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { coverageText, lastReplicaTexts, noLostMessagesText, type Period, shortBackupHint } from "./coverage-text.ts";
+import { damagedMirrorBlocker, isDamagedMirror } from "./damaged-mirrors.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 import { mqttBlockers } from "./mqtt-blockers.ts";
 import type { UsableBackup } from "./plan-request.ts";
@@ -139,7 +140,7 @@ function homesOf(view: View, key: string): readonly ServerHealth[] {
 const isRecent = ({ request: { now, thresholds } }: View, { takenAt }: UsableBackup): boolean =>
   Date.parse(now) - Date.parse(takenAt) <= thresholds.freshBackupMs;
 
-const isReleased = ({ request: { words } }: View, account: string, name: string): boolean =>
+export const isReleased = ({ request: { words } }: View, account: string, name: string): boolean =>
   words.released.includes(streamKey(account, name)) || words.released.includes(`${account}/*`);
 
 /** What the ledger has to remember of a stream whose last replica is given up. */
@@ -188,7 +189,11 @@ export function coverageOfLoss(view: View, { account, name, key, anew, shownBy, 
 
 /** Why the stream may not be restored yet. */
 export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): readonly Blocker[] =>
-  mqttBlockers(loss) ?? [...loss.blockers, ...lackBlockers(view, coverage, loss)];
+  mqttBlockers(loss) ?? [...loss.blockers, ...lackBlockers(view, coverage, loss), ...damageBlockers(loss, coverage)];
+
+function damageBlockers({ health }: LostStream, { released }: Coverage): readonly Blocker[] {
+  return health !== null && isDamagedMirror(health) && !released ? [damagedMirrorBlocker(health)] : [];
+}
 
 /**
  * A lost stream with the placement that its restore will use. A dead stream does not report its placement, so that comes

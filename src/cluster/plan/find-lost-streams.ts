@@ -5,6 +5,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { type LedgerStream, type StreamLoss, streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
+import { damageText, isDamagedMirror } from "./damaged-mirrors.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { verifications, waitStep } from "./make-step.ts";
 import { isNamed, type UsableBackup } from "./plan-request.ts";
@@ -114,6 +115,12 @@ export function findLostStreams(view: View): readonly LostStream[] {
     const blockers = (health?.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
     const stub = health !== null;
     losses.set(key, { account, name, key, health, why: text, blockers, stub, another: !same, shownBy: backup });
+  }
+  // Once a damaged mirror has copied past its old end, the ledger shows no loss any more.
+  for (const health of view.streams.filter(isDamagedMirror)) {
+    const { account, name, key } = health;
+    if (losses.has(key)) continue;
+    losses.set(key, { account, name, key, health, why: damageText(health), blockers: [], stub: true });
   }
   return [...losses.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }

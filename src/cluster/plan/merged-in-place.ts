@@ -5,6 +5,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { knownOr } from "../state/known.ts";
 import { continuesBackup } from "../state/pending-restores.ts";
 import { creationTimes, knownTimes } from "../state/stream-identity.ts";
+import { isDamagedMirror } from "./damaged-mirrors.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 import type { UsableBackup } from "./plan-request.ts";
 
@@ -14,6 +15,8 @@ import type { UsableBackup } from "./plan-request.ts";
  */
 export function isMergedInPlace({ health, cutOff, another }: LostStream, backup: UsableBackup): boolean {
   if (health?.leader == null || health.state === null) return false;
+  // A merge begins with a safety backup.
+  if (isDamagedMirror(health)) return false;
   const { name, settings, state, remembered } = health;
   // A controller would only create it once more.
   if (!cutOff && remembered?.deletedAt != null && isCreatedAgain(health)) return true;

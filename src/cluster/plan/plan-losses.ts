@@ -6,6 +6,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { type PendingRestore, streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
+import { isDamagedMirror } from "./damaged-mirrors.ts";
 import { findLostStreams, isDeletedByRelight, type LostStream, mayRestoreUnattended } from "./find-lost-streams.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
 import { isMergedInPlace, mergeText } from "./merged-in-place.ts";
@@ -13,6 +14,7 @@ import type { MissingServers } from "./missing-servers.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
+import { canCoordinate } from "./saved-account.ts";
 import { ask, backUpStep } from "./simple-steps.ts";
 import { originKey, originsOf, type View } from "./view.ts";
 
@@ -42,7 +44,11 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   if (census !== null) steps.push(census);
   const losses = findLostStreams(view);
   const keyOf = ({ key }: LostStream): string => key;
-  const origins = (loss: LostStream): readonly string[] => originsOfLost(view, loss);
+  const accountsByKey = new Map(losses.map(({ key, account }) => [key, account]));
+  const origins = (loss: LostStream): readonly string[] =>
+    originsOfLost(view, loss).filter((key) =>
+      canCoordinate(view, loss.account, accountsByKey.get(key) ?? loss.account),
+    );
   const copiesFirst = originsFirst([...losses].reverse(), keyOf, origins).toReversed();
   const lost = new Set(losses.map(keyOf));
   const order = new RestoreOrder(
@@ -70,7 +76,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     const after = [...before, ...(census === null ? [] : [census.id])];
     for (const copy of copies) {
       // If the copy is lost, too, a backup of its leftovers would later be taken for the whole stream.
-      if (lost.has(copy.key)) continue;
+      if (lost.has(copy.key) || !canCoordinate(view, account, copy.account)) continue;
       const step = backUpStep(view, copy, `it copies from ${key}, and may mix old and new messages after the restore`);
       if (step !== null && !steps.some(({ id }) => id === step.id)) steps.push(step);
       if (step !== null) after.push(step.id);
@@ -91,7 +97,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         id: key,
         target,
         why: `${loss.why}; what is left under its name must be deleted before the restore`,
-        risk: "this cannot be undone: a server that comes back with the old disk deletes its copy",
+        risk: isDamagedMirror(loss.health)
+          ? "this cannot be undone: the damaged mirror gets no safety backup, so messages that only it has will be lost"
+          : "this cannot be undone: a server that comes back with the old disk deletes its copy",
         precondition: [
           oneMetaLeader,
           loss.cutOff
@@ -102,7 +110,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         after,
         verify: verifications.streamGone,
         blockers,
-        safe: fresh,
+        safe: fresh && !isDamagedMirror(loss.health),
         evidence: [coverage.text],
         arguments: {
           newer: loss.another && health?.settings?.mirror ? "keep" : "follow",
@@ -157,7 +165,8 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       restores.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...room], safe: fresh }));
     }
     restores.push(...consumerSteps(loss, coverage));
-    for (const copy of copies) restores.push(flowStep(view, copy, key));
+    // A damaged mirror has steps of its own.
+    for (const copy of copies) if (!isDamagedMirror(copy)) restores.push(flowStep(view, copy, key));
   }
   return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
 }
@@ -172,9 +181,11 @@ function restoreReason({ request }: View, { why }: LostStream, replicas: number)
   return clauses.join("; ");
 }
 
-function hintWithoutBackup({ key, wentBack }: LostStream, pending: PendingRestore | null): string {
+function hintWithoutBackup({ key, health, wentBack }: LostStream, pending: PendingRestore | null): string {
   if (pending !== null)
     return `Give the backup again that was in ${pending.backup} (${Flag.backups}). If you do not want it any more, accept what is there (${Flag.accept}).`;
+  if (isDamagedMirror(health))
+    return `Pass a backup of the mirror (${Flag.backups}, -r). If there is none, delete the mirror and create it again. Messages that only the mirror has will be lost.`;
   if (wentBack)
     return `Give a backup that has the lost messages (${Flag.backups}, -r). If there is none, accept the loss with ${shellCommand`--accept ${key}`}.`;
   return `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or give the stream up (${Flag.allowLoss}). If it is gone on purpose, accept that (${Flag.accept}).`;

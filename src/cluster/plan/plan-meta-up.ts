@@ -15,6 +15,7 @@ import { planRemovals } from "./plan-removals.ts";
 import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
 import { planStalePeers } from "./plan-stale-peers.ts";
+import { canCoordinate } from "./saved-account.ts";
 import { ask, backUpStep, holdStep } from "./simple-steps.ts";
 import { isEvicting, isMovingNothing } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
@@ -115,6 +116,7 @@ class RemovalPreparation {
   /** Mirrors of a lost stream are the best copies of it, until their origin starts again from nothing. */
   #backUpCopies(lost: StreamHealth): void {
     for (const stream of this.#view.copies.get(lost.key) ?? []) {
+      if (!canCoordinate(this.#view, lost.account, stream.account)) continue;
       const step = backUpStep(this.#view, stream, `it copies from ${lost.key}, which may be empty after the removal`);
       if (step === null) continue;
       this.steps.push(step);

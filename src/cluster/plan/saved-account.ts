@@ -42,8 +42,17 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
  * backup is only a precaution, and other accounts must not wait for it.
  */
 export function isLeftToRepository(view: View, account: string): boolean {
+  return lacksCredential(view, account) && listOf(view, account).length > 0;
+}
+
+/** Whether steps in two accounts may depend on each other. A step cannot run in an account without a credential. */
+export function canCoordinate(view: View, account: string, otherAccount: string): boolean {
+  return account === otherAccount || !(lacksCredential(view, account) || lacksCredential(view, otherAccount));
+}
+
+function lacksCredential(view: View, account: string): boolean {
   const inventory = view.request.clusterState.later.accounts.find(({ name }) => name === account)?.inventory;
-  return isUnknown(inventory) && inventory.unseen === "no-account-credential" && listOf(view, account).length > 0;
+  return isUnknown(inventory) && inventory.unseen === "no-account-credential";
 }
 
 const listOf = ({ request }: View, account: string): readonly UsableBackup[] =>

@@ -2,6 +2,7 @@ import { shortNameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
+import { isDamagedMirror } from "./damaged-mirrors.ts";
 import { makeStep, type StepDraft, verifications, waitStep } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
@@ -60,7 +61,7 @@ export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
 
 /** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
-  if (isLeftToRepository(view, stream.account)) return null;
+  if (isLeftToRepository(view, stream.account) || isDamagedMirror(stream)) return null;
   // No backup catches up with publishers that never pause, so one in each run has to do.
   if (view.backups.get(stream.name)?.some((one) => one.isOfThisRun && one.account === stream.account)) return null;
   const { thresholds, now } = view.request;

@@ -89,7 +89,7 @@ export interface StreamOrigin {
   readonly name: string;
   /** API prefix of another account or domain; null: the same account. */
   readonly external: string | null;
-  /** Only present with `--all-accounts`: the account of this cluster that `external` leads to. */
+  /** The account of this cluster that `external` leads to. Only present with a system credential. */
   readonly account?: string;
 }
 

@@ -10,9 +10,13 @@ export interface AccountImport {
   readonly to?: string;
 }
 
-/** Asks the connected server. It also knows the imports of an account without a JWT. Throws what `askOne` throws. */
-export async function readImports(link: SystemLink, account: string): Promise<readonly AccountImport[]> {
+/** Asks a server, by default the connected one. It also knows accounts without a JWT. Throws what `askOne` throws. */
+export async function readImports(
+  link: SystemLink,
+  account: string,
+  serverId = link.system.info?.server_id ?? "",
+): Promise<readonly AccountImport[]> {
   type Answer = { readonly account_detail?: { readonly imports?: readonly AccountImport[] } };
-  const answer = await askOne<Answer>(link, link.system.info?.server_id ?? "", "ACCOUNTZ", { account });
+  const answer = await askOne<Answer>(link, serverId, "ACCOUNTZ", { account });
   return answer.account_detail?.imports ?? [];
 }

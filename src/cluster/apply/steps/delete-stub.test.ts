@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { stepOf } from "../../../../test/support/check-plan.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import {
   backup,
+  mirrorOf,
   now,
   remembered,
   replicated,
@@ -87,6 +89,23 @@ describe("the deletion of a stub", () => {
     await eventually(async () => assert.equal((await api.streamInfo("FOLLOWER")).state.messages, 1));
     await deleteStub(context);
     assert.deepEqual(saved(), [1]);
+  });
+
+  it("CP-135: skips the safety backup of a damaged mirror only with --allow-loss", async () => {
+    await stub("SOURCE_OF_DAMAGED");
+    for (const isReleased of [false, true]) {
+      const name = `DAMAGED_${isReleased}`;
+      const { context } = await stub(name);
+      await api.deleteStream(name);
+      await createStream(server.nc, { name, mirror: { name: "SOURCE_OF_DAMAGED" } });
+      await eventually(async () => assert.equal((await api.streamInfo(name)).state.messages, 1));
+      const state = { messages: 26, bytes: 1, firstSeq: 1, lastSeq: 1, deleted: 0 };
+      const streams = [mirrorOf("SOURCE_OF_DAMAGED", replicated(name, ["+n1"], "n1", { state }))];
+      const words = { ifExists: "merge", released: isReleased ? [`APP/${name}`] : [] } as const;
+      await deleteStub({ ...context, view: viewOf(sketchRequest({ servers: three, streams, words })) });
+      assert.equal(await api.findStream(name), undefined);
+      assert.equal(existsSync(context.newBackups), !isReleased);
+    }
   });
 
   it("CA-15: has an interest stream keep its messages for a copy whose stub does not exist", async () => {

@@ -4,6 +4,8 @@ import { withoutAside } from "../../../jetstream/aside.ts";
 import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
 import { keepAtOrigins } from "../../../restore/swap/keep-at-origins.ts";
 import { takeAway } from "../../../restore/swap/take-away.ts";
+import { isReleased } from "../../plan/coverage.ts";
+import { isDamagedMirror } from "../../plan/damaged-mirrors.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { originsOfLost } from "../../plan/plan-losses.ts";
 import { isNamed } from "../../plan/plan-request.ts";
@@ -29,7 +31,7 @@ const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "J
 export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
   const stub = await askStub(context);
-  if (stub.kind === "answered" && mayHaveSomethingNew(context, stub.info))
+  if (stub.kind === "answered" && !isReleasedAsDamaged(context) && mayHaveSomethingNew(context, stub.info))
     return await saveAndDelete(context, stub.info);
   const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
   await keepAtOrigins(api, { name: streamOf(context), sources: livingOrigins(context).map((name) => ({ name })) });
@@ -40,6 +42,13 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
     if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [...seen, "it was already deleted"] };
     throw error;
   }
+}
+
+/** Whether the operator has accepted the loss of a mirror that cannot be saved. */
+function isReleasedAsDamaged(context: StepContext): boolean {
+  const { step, view } = context;
+  const isDamaged = isDamagedMirror(view.streamsByKey.get(keyOf(context)));
+  return isDamaged && isReleased(view, step.target.account ?? "", streamOf(context));
 }
 
 /** The living origins in the stream's account. An interest stream drops what it has kept for a deleted copy. */
