@@ -22,6 +22,8 @@ export interface CellResult {
   readonly cell: Cell;
   /** Empty if the cell has passed. */
   readonly faults: readonly string[];
+  /** Whether the recovery has exited with code 3 to have the operator check copies. */
+  readonly hasManualChecks?: boolean;
   /** The commands and requests of the recovery, with their results. */
   readonly transcript: readonly string[];
 }

@@ -47,7 +47,14 @@ async function playInHome(cells: readonly Cell[], home: string): Promise<CellRes
     const terminal = new Terminal(home);
     const recovery = playRecovery(scene, terminal, page);
     const verdict = recovery.then((outcome) => judgeOutcome(scene, outcome)).catch((error) => [messageOf(error)]);
-    results.push(verdict.then((faults) => ({ cell: scene.cell, faults, transcript: terminal.transcript })));
+    results.push(
+      verdict.then((faults) => ({
+        cell: scene.cell,
+        faults,
+        transcript: terminal.transcript,
+        hasManualChecks: terminal.hasManualChecks,
+      })),
+    );
     await Promise.allSettled([recovery]);
   }
   return await Promise.all(results);
@@ -57,6 +64,7 @@ interface Outcome {
   readonly damage: Damage;
   readonly decoysBefore: ReadonlyMap<Tenant, DecoyState>;
   readonly announcedCopies: ReadonlySet<string>;
+  readonly releasedCopies: ReadonlySet<string>;
   /** Why the recovery has failed. Empty if it has reported success. */
   readonly errors: readonly string[];
 }
@@ -80,7 +88,13 @@ async function playRecovery(scene: Scene, terminal: Terminal, page: PageClient |
     await (page ? recoverInWebUi(scene, damage, terminal, page) : recoverByCommand(scene, damage, terminal));
   };
   const errors = await collectFaults("recovery", () => recover().then(() => []));
-  return { damage, decoysBefore, announcedCopies: terminal.announcedCopies, errors };
+  return {
+    damage,
+    decoysBefore,
+    announcedCopies: terminal.announcedCopies,
+    releasedCopies: terminal.releasedCopies,
+    errors,
+  };
 }
 
 async function judgeOutcome(scene: Scene, outcome: Outcome): Promise<string[]> {
@@ -98,13 +112,14 @@ async function judgeOutcome(scene: Scene, outcome: Outcome): Promise<string[]> {
 }
 
 /** Every copy must keep what it had, and get all that the victim stream has now or gets from now on. */
-async function judgeCopies(scene: Scene, { damage, announcedCopies }: Outcome): Promise<string[]> {
+async function judgeCopies(scene: Scene, { damage, announcedCopies, releasedCopies }: Outcome): Promise<string[]> {
   const { victim } = scene.installation;
   // More messages than the stream ever had, so that even a copy that skips sequences gets the last one.
   await scene.publish(victim, "next", 40);
   const stored = await readPayloads(victim, scene.stream);
   const verdicts = scene.copies.map((copy) => {
-    const kept = damage.wipedTenants.includes(copy.tenant) ? [] : subtract(damage.copied, stored);
+    const wasRestored = damage.wipedTenants.includes(copy.tenant) || releasedCopies.has(copy.stream);
+    const kept = wasRestored ? [] : subtract(damage.copied, stored);
     const allowsDuplicates = announcedCopies.has(copy.stream);
     const expected = { required: [...kept, ...stored], optional: damage.copied, allowsDuplicates };
     return collectFaults(`${copy.tenant.name}/${copy.stream}`, () => judgeCopy(copy, expected));

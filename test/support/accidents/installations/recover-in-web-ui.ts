@@ -88,7 +88,14 @@ async function recoverCluster(page: PageClient, terminal: Terminal, document: Cl
   const { plan, confirm, command, summary } = document;
   terminal.transcript.push(`GET /api/cluster: ${command}`);
   if (plan === null) throw new Error(`the web UI offers no recovery: ${summary}`);
-  await awaitJob(page, terminal, await page.post<JobDocument>("/api/recover", { plan, confirm }));
+  const job = await page.post<JobDocument>("/api/recover", { plan, confirm });
+  const { text, hint } = await page.ended(job);
+  // The web UI cannot accept the loss of a mirror. Its hint refers to the command.
+  if (hint.includes("has damaged mirror")) return await terminal.paste(command);
+  const leftCount = Number(/(\d+) things? (?:is|are) left/.exec(text)?.[1]);
+  const checkCount = hint.match(/its lag proves nothing|may copy all its messages again/g)?.length;
+  terminal.hasManualChecks = leftCount === checkCount;
+  if (!terminal.hasManualChecks) await awaitJob(page, terminal, job);
 }
 
 async function awaitJob(page: PageClient, terminal: Terminal, job: JobDocument): Promise<void> {

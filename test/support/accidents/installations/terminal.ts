@@ -1,10 +1,16 @@
-import { type RelightRun, runRelight } from "../../relight-process.ts";
+import type { LeftOver } from "../../../../src/cluster/apply/recovery-request.ts";
+import { ExitCode } from "../../../../src/errors.ts";
+import { type RelightRun, runRelight, summaryOf } from "../../relight-process.ts";
 
 /** Runs the commands of one recovery, and records them. None gets connection flags unless Relight has printed them. */
 export class Terminal {
   readonly transcript: string[] = [];
   /** The copies for which a plan has announced duplicates. */
   readonly announcedCopies = new Set<string>();
+  /** The damaged mirrors whose loss the operator has accepted, as a hint advised. */
+  readonly releasedCopies = new Set<string>();
+  /** Whether a cluster recovery has left the operator to check the copies of a restored stream. */
+  hasManualChecks = false;
   readonly #home: string;
 
   constructor(home: string) {
@@ -28,7 +34,21 @@ export class Terminal {
 
   /** Runs a command that changes streams. */
   async confirm(args: readonly string[]): Promise<void> {
-    await this.run([...args.filter((arg) => arg !== "--yes"), "--yes", "--json"]);
+    const confirmed = [...args.filter((arg) => arg !== "--yes"), "--yes", "--json"];
+    await (args[0] === "cluster" ? this.#recoverCluster(confirmed) : this.run(confirmed));
+  }
+
+  /** Follows the hints for damaged mirrors. Throws if anything but the check of a copy is left. */
+  async #recoverCluster(args: readonly string[]): Promise<void> {
+    const left = summaryOf(await this.run(args, [ExitCode.ok, ExitCode.incomplete])).left as readonly LeftOver[];
+    const unfinished = left.filter(({ step }) => !step?.startsWith("ask:flow:"));
+    this.hasManualChecks ||= unfinished.length < left.length;
+    if (unfinished.length === 0) return;
+    const damaged = unfinished.flatMap(({ text }) => /has damaged mirror (\S+):/.exec(text)?.[1] ?? []);
+    const keys = [...new Set(damaged)].filter((key) => !args.includes(key));
+    if (keys.length === 0) throw new Error(`cluster apply has left: ${JSON.stringify(unfinished).slice(0, 900)}`);
+    for (const key of keys) this.releasedCopies.add(key.split("/").at(-1) ?? "");
+    await this.#recoverCluster([...args, ...keys.flatMap((key) => ["--allow-loss", key])]);
   }
 
   /** Runs the first recovery command in a text that Relight has printed. */
