@@ -163,7 +163,7 @@ describe("a stream that is judged by its backup", () => {
 describe("the time of a message on the server", () => {
   const state = { messages: 3, first_seq: 1, first_ts: at(10), last_seq: 3, last_ts: at(30) };
   const answering = (request: (subject: string, query: { seq: number }) => Promise<unknown>): JetStreamApi =>
-    ({ prefix: "$JS.API", connection: {}, request }) as unknown as JetStreamApi;
+    ({ prefix: "$JS.API", connection: {}, request, isMetaOutage: () => false }) as unknown as JetStreamApi;
 
   it("is what the leader answers", async () => {
     const api = answering(async (_, { seq }) => (seq === 2 ? { message: { seq, time: at(20) } } : {}));
