@@ -74,7 +74,7 @@ describe("a configuration with all accounts and one context for each", () => {
     const [, printed] = /^ +relight (undo .*)$/m.exec(backup.stdout + backup.stderr) ?? [];
     assert.equal(printed, "undo BANK/PURGED", backup.stdout + backup.stderr);
     const { stdout } = await succeed(`${printed} --yes`);
-    assert.match(stdout, /^Target: site \S+, account BANK$/m);
+    assert.match(stdout, /^Target: account BANK$/m);
     assert.doesNotMatch(stdout, /^Source:/m);
     assert.match(stdout, /relight restore \S+ BANK\/PURGED --if-exists replace$/m);
     assert.deepEqual([await payloads("bank", "PURGED"), await payloads("shop", "PURGED")], [["bank"], ["shop"]]);
@@ -94,7 +94,7 @@ describe("a configuration with all accounts and one context for each", () => {
 
   it("restores into another account if --context names it", async () => {
     const { stdout } = await succeed("restore latest BANK/GUARDED --as COPY --context shop");
-    assert.match(stdout, /^Source: site \S+, account BANK\nTarget: site \S+, account SHOP$/m);
+    assert.match(stdout, /^Source: account BANK\nTarget: account SHOP$/m);
     assert.deepEqual(await payloads("shop", "COPY"), ["bank"]);
     assert.equal(await sessions.bank.api.findStream("COPY"), undefined);
   });

@@ -89,14 +89,15 @@ function renderTable(version: string, allResults: readonly CellResult[]): string
     const played = results.filter(({ cell }) => cell.installation === installation && cell.accident === accident);
     const failed = played.filter((result) => !hasPassed(result));
     if (played.length === 0) return "-";
-    if (failed.length === 0) return played.some(({ hasManualChecks }) => hasManualChecks) ? "ok, check" : "ok";
-    return `FAIL ${failed.length}/${played.length}`;
+    if (failed.length > 0) return `FAIL ${failed.length}/${played.length}`;
+    if (played.some(({ hasLostMirror }) => hasLostMirror)) return "ok, mirror";
+    return played.some(({ hasManualChecks }) => hasManualChecks) ? "ok, check" : "ok";
   };
   const rows = [
     [version, ...accidentKinds],
     ...installationKinds.map((kind) => [kind, ...accidentKinds.map((accident) => renderEntry(kind, accident))]),
   ];
-  const widths = [10, ...accidentKinds.map((accident) => Math.max(accident.length, "ok, check".length) + 2)];
+  const widths = [10, ...accidentKinds.map((accident) => Math.max(accident.length, "ok, mirror".length) + 2)];
   return rows
     .map((row) =>
       row

@@ -26,6 +26,11 @@ export function restoreEvents(
   const printStreamJson = jsonEvents(["checking", "sending"]);
   let isJob = false;
   let progress: JobProgress | undefined;
+  // A restore that fails its checks prints nothing on stdout, so these lines wait until it gets further.
+  let targetLines: string[] = [];
+  const printTargets = (print: (text: string) => void = printText): void => {
+    for (const line of targetLines.splice(0)) print(`${line}\n`);
+  };
   const printNotice = (event: AccountEvent): void => {
     if (event.kind === "gone") printGone(event.streams);
     else if (isNotice(event)) printRunNotice(event, printTimes);
@@ -45,18 +50,21 @@ export function restoreEvents(
           progress = event.progress;
           break;
         case "stream":
+          if (event.event.kind !== "checking" && event.event.kind !== "planned") printTargets();
           if (!isJob || toldInJobs.includes(event.event.kind)) printStreamEvent(event.event, screen);
           break;
         case "targets":
-          for (const line of addressLines(event.targets)) printText(`${line}\n`);
+          targetLines = addressLines(event.targets);
           return;
         case "asking":
+          printTargets();
           for (const plan of event.plans) {
             if (plan.merge) printText(mergePlanText(plan, plan.merge));
             if (plan.keys) printText(keysPlanText(plan, plan.keys));
           }
           return;
         case "result":
+          printTargets("error" in event.result ? printMessage : printText);
           printRestoreResult(event.result);
           break;
         case "given-up": {

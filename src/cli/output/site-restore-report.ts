@@ -33,8 +33,8 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
   return [
-    siteLines(plan),
     `The site ${!plan.fits ? "cannot hold it all" : refusals.length > 0 ? "can hold all that is not refused below" : "can hold it all"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
+    siteLines(plan),
     listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
     accountTable(plan, isWhole),
@@ -52,11 +52,13 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     .join("\n");
 }
 
-/** The table has the accounts, domains and clusters. */
+/** Names the sites if they differ. The table has the accounts, domains and clusters. */
 function siteLines({ streams }: SitePlan): string {
   const siteOnly = (address: StreamAddress | undefined): StreamAddress | undefined =>
     address?.site ? { ...address, account: null, domain: null, cluster: null } : undefined;
-  const sites = streams.map(({ target, source }) => ({ target: siteOnly(target), source: siteOnly(source) }));
+  const sites = streams
+    .filter(({ target, source }) => source?.site && source.site !== target?.site)
+    .map(({ target, source }) => ({ target: siteOnly(target), source: siteOnly(source) }));
   return addressLines(sites)
     .map((line) => `${line}\n`)
     .join("");

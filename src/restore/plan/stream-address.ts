@@ -54,15 +54,21 @@ export function locationText({ site, account, domain, cluster }: StreamAddress):
   return parts.map(([label, value]) => `${label} ${value}`).join(", ") || "the connected account";
 }
 
-/** "Target: ..." lines, each after its "Source: ..." if that differs. Streams are named only if their locations differ. Pure. */
+/**
+ * "Target: ..." lines, each after its "Source: ..." if that differs. Streams are named only if their locations differ, and
+ * sites only if a restore goes from one to another. Pure.
+ */
 export function addressLines(
   streams: readonly { readonly [Key in keyof Addresses]?: Addresses[Key] | undefined }[],
 ): string[] {
   const groups = new Map<string, { readonly source: string; readonly target: string; readonly names: string[] }>();
   for (const addresses of streams) {
     if (addresses.target === undefined) continue;
-    const target = locationText(addresses.target);
-    const source = addresses.source ? locationText(addresses.source) : target;
+    const crossesSites = addresses.source !== undefined && addresses.source.site !== addresses.target.site;
+    const describe = (address: StreamAddress): string =>
+      locationText(crossesSites ? address : { ...address, site: null });
+    const target = describe(addresses.target);
+    const source = addresses.source ? describe(addresses.source) : target;
     const group = groups.get(`${source}\n${target}`) ?? { source, target, names: [] };
     group.names.push(addresses.target.stream);
     groups.set(`${source}\n${target}`, group);

@@ -62,10 +62,10 @@ describe("resolveTarget", () => {
 
 it("addressLines prints a location once, and its source only if that differs", () => {
   const inEast = resolve({ name: "LOGS", backupCluster: "east" });
-  assert.deepEqual(addressLines([resolve({}), resolve({})]), ["Target: site prod, account APP, cluster west"]);
+  assert.deepEqual(addressLines([resolve({}), resolve({})]), ["Target: account APP, cluster west"]);
   assert.deepEqual(addressLines([resolve({}, { ...supercluster, identity: "APP@edge" }), inEast]), [
-    "Source: site prod, account APP, cluster west",
-    "Target: site prod, account APP, domain edge, cluster west (ORDERS)",
-    "Target: site prod, account APP, cluster east (LOGS)",
+    "Source: account APP, cluster west",
+    "Target: account APP, domain edge, cluster west (ORDERS)",
+    "Target: account APP, cluster east (LOGS)",
   ]);
 });

@@ -367,6 +367,8 @@ export interface JobDocument {
   readonly hint: string;
   /** At the end of a restore or a recovery: what is back, what is only in a backup, and what is in no backup. */
   readonly summary?: readonly ReportPart[] | undefined;
+  /** Of a restore: the `target` of its plan. */
+  readonly target?: readonly string[] | undefined;
 }
 
 export interface DrillsDocument {

@@ -127,7 +127,7 @@ export class RunningJob {
     });
   }
 
-  show(change: Partial<Pick<JobDocument, "steps" | "text" | "summary">>): void {
+  show(change: Partial<Pick<JobDocument, "steps" | "text" | "summary" | "target">>): void {
     this.#document = { ...this.#document, ...change };
     this.#cancelTelling ??= this.#clock.after(tellEveryMs, () => this.#tell());
   }

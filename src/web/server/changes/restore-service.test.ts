@@ -53,10 +53,11 @@ describe("a restore on the page", () => {
 
     const { plan: id } = copy;
     await page.post("/api/restore", { plan: id, confirm: "ORDERS" }, 400);
-    const { text, steps } = await page.ended(
+    const { text, steps, target } = await page.ended(
       await page.post<JobDocument>("/api/restore", { plan: id, confirm: "ORDERS_COPY" }),
     );
     assert.equal(text, "30 messages are back in ORDERS_COPY.");
+    assert.deepEqual(target, ["Target: account $G"]);
     assert.deepEqual(new Set(steps.map(({ state }) => state)), new Set(["done"]));
     assert.equal((await readStream(server.nc, "ORDERS_COPY")).messages.length, 30);
     const again = await page.post<ErrorDocument>("/api/restore", { plan: id, confirm: "ORDERS_COPY" }, 409);

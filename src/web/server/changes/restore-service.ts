@@ -199,7 +199,8 @@ export class RestoreService implements AsyncDisposable {
     const typed = [...(await this.#repositoryOptions()), ...this.#servers.connectionOptions({ account })];
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
       anew ? document.command : shellCommand`relight ${restoreWords(from, true)} --if-exists ${ifExists} ${{ typed }}`;
-    const notes = [...(document.target ?? [])];
+    const notes: string[] = [];
+    job.show({ target: document.target });
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
       ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen, {

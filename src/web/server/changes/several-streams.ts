@@ -61,12 +61,17 @@ export function showResult(result: StreamRestoreResult, job: RunningJob): void {
   }
 }
 
-/** Throws if a stream has failed, with the code and the hint of the first one. */
+/** Lists the faults that the checks after the restore have found. Throws if a stream has failed, with the code and the hint of the first one. */
 export function severalResult(results: readonly StreamRestoreResult[]): string {
   const failed = results.filter((result) => "error" in result);
   const restored = results.filter(({ status }) => status === "restored").length;
   const text = `${countText(restored, "stream")} ${restored === 1 ? "was" : "were"} restored`;
-  if (!failed[0]) return `${text}.`;
+  const faults = results.flatMap((result) =>
+    result.status === "restored"
+      ? (result.done.outcome.faults ?? []).map((fault) => `Wrong: ${result.stream}: ${fault.text}. ${fault.hint}`)
+      : [],
+  );
+  if (!failed[0]) return [`${text}.`, ...faults].join("\n");
   const { code, hint } = failed[0].error;
   throw new RelightError(code, `${text}, but not ${shortNameList(failed.map(({ stream }) => stream))}`, { hint });
 }

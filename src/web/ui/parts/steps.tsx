@@ -80,6 +80,9 @@ export function JobProgress({ id }: { readonly id: string }) {
   return (
     <section class="job" aria-labelledby="job">
       <h2 id="job">{job.what}</h2>
+      {job.target?.map((line) => (
+        <p key={line}>{line}</p>
+      ))}
       <div aria-live="polite">
         {job.state === "failed" ? (
           <TroubleNote trouble={{ message: job.text, hint: job.hint }} />

@@ -24,6 +24,8 @@ export interface CellResult {
   readonly faults: readonly string[];
   /** Whether the recovery has exited with code 3 to have the operator check copies. */
   readonly hasManualChecks?: boolean;
+  /** Whether the server has damaged a mirror, which Relight has reported and the operator has created again. */
+  readonly hasLostMirror?: boolean;
   /** The commands and requests of the recovery, with their results. */
   readonly transcript: readonly string[];
 }

@@ -1,4 +1,5 @@
 import { ExitCode } from "../../../../src/errors.ts";
+import { jsRequest } from "../../js-request.ts";
 import type { PageClient } from "../../page-client.ts";
 import { inTemporaryDirectory } from "../../temporary-directory.ts";
 import { causeAccident, type Damage } from "./cause-accident.ts";
@@ -7,7 +8,7 @@ import type { Tenant } from "./installation.ts";
 import { compareDecoy, type DecoyState, judgeCopy, judgeTarget, readDecoy, subtract } from "./judge-cell.ts";
 import { needsClusterRecovery, recoverByCommand } from "./recover-by-command.ts";
 import { backUpInWebUi, recoverInWebUi } from "./recover-in-web-ui.ts";
-import { readPayloads, Scene } from "./scene.ts";
+import { type Copy, readPayloads, Scene } from "./scene.ts";
 import { openWebUi, setUpRelight } from "./set-up-relight.ts";
 import { startInstallation } from "./start-installation.ts";
 import { Terminal } from "./terminal.ts";
@@ -53,6 +54,7 @@ async function playInHome(cells: readonly Cell[], home: string): Promise<CellRes
         faults,
         transcript: terminal.transcript,
         hasManualChecks: terminal.hasManualChecks,
+        hasLostMirror: terminal.releasedCopies.size > 0,
       })),
     );
     await Promise.allSettled([recovery]);
@@ -86,6 +88,10 @@ async function playRecovery(scene: Scene, terminal: Terminal, page: PageClient |
     if (needsBackup && page) await backUpInWebUi(page, scene);
     if (needsBackup && !page) await terminal.run(["backup", "--json"], [ExitCode.ok, ExitCode.diverged]);
     await (page ? recoverInWebUi(scene, damage, terminal, page) : recoverByCommand(scene, damage, terminal));
+    for (const copy of scene.copies.filter(({ stream }) => terminal.damagedMirrors.has(stream))) {
+      await createAgain(copy);
+      terminal.releasedCopies.add(copy.stream);
+    }
   };
   const errors = await collectFaults("recovery", () => recover().then(() => []));
   return {
@@ -95,6 +101,12 @@ async function playRecovery(scene: Scene, terminal: Terminal, page: PageClient |
     releasedCopies: terminal.releasedCopies,
     errors,
   };
+}
+
+async function createAgain({ tenant: { connection }, stream }: Copy): Promise<void> {
+  const { config } = await jsRequest<{ config: object }>(connection, `STREAM.INFO.${stream}`);
+  await jsRequest(connection, `STREAM.DELETE.${stream}`);
+  await jsRequest(connection, `STREAM.CREATE.${stream}`, config);
 }
 
 async function judgeOutcome(scene: Scene, outcome: Outcome): Promise<string[]> {

@@ -101,5 +101,6 @@ async function recoverCluster(page: PageClient, terminal: Terminal, document: Cl
 async function awaitJob(page: PageClient, terminal: Terminal, job: JobDocument): Promise<void> {
   const { what, state, text, hint } = await page.ended(job);
   terminal.transcript.push(`${what}: ${state}`, `  ${JSON.stringify(text)}`);
+  terminal.recordDamagedMirrors(text);
   if (state !== "done") throw new Error(`the job failed: ${text} ${hint}`);
 }

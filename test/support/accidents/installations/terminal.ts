@@ -9,6 +9,8 @@ export class Terminal {
   readonly announcedCopies = new Set<string>();
   /** The damaged mirrors whose loss the operator has accepted, as a hint advised. */
   readonly releasedCopies = new Set<string>();
+  /** The mirrors that a restore has reported as damaged by the server. Its hint is to create them again. */
+  readonly damagedMirrors = new Set<string>();
   /** Whether a cluster recovery has left the operator to check the copies of a restored stream. */
   hasManualChecks = false;
   readonly #home: string;
@@ -35,7 +37,17 @@ export class Terminal {
   /** Runs a command that changes streams. */
   async confirm(args: readonly string[]): Promise<void> {
     const confirmed = [...args.filter((arg) => arg !== "--yes"), "--yes", "--json"];
-    await (args[0] === "cluster" ? this.#recoverCluster(confirmed) : this.run(confirmed));
+    if (args[0] === "cluster") return await this.#recoverCluster(confirmed);
+    const { code, stdout } = await this.run(confirmed, [ExitCode.ok, ExitCode.incomplete]);
+    const hasDamagedMirror = this.recordDamagedMirrors(stdout);
+    if (code !== ExitCode.ok && !hasDamagedMirror) throw new Error(`${args[0]} is incomplete: ${stdout.slice(-600)}`);
+  }
+
+  /** Returns whether a result, as text or JSON, reports such a mirror. */
+  recordDamagedMirrors(result: string): boolean {
+    const reports = [...result.matchAll(/its mirror \\?"([^"\\]+)\\?" counts more messages than sequences/g)];
+    for (const [, name = ""] of reports) this.damagedMirrors.add(name.split("/").at(-1) ?? "");
+    return reports.length > 0;
   }
 
   /** Follows the hints for damaged mirrors. Throws if anything but the check of a copy is left. */
