@@ -26,7 +26,7 @@ export function restoreEvents(
   const printStreamJson = jsonEvents(["checking", "sending"]);
   let isJob = false;
   let progress: JobProgress | undefined;
-  // A restore that fails its checks prints nothing on stdout, so these lines wait until it gets further.
+  // A restore that fails its checks prints nothing on stdout, so these lines wait until it gets further, or follow its error.
   let targetLines: string[] = [];
   const printTargets = (print: (text: string) => void = printText): void => {
     for (const line of targetLines.splice(0)) print(`${line}\n`);
@@ -64,8 +64,9 @@ export function restoreEvents(
           }
           return;
         case "result":
-          printTargets("error" in event.result ? printMessage : printText);
+          if (!("error" in event.result)) printTargets();
           printRestoreResult(event.result);
+          printTargets(printMessage);
           break;
         case "given-up": {
           const { message, hint } = event.error;
