@@ -3,7 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { SeenState } from "../../repository/log/change.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Clock } from "../../system/clock.ts";
-import { readConsumers } from "../repository/compare-with-backup.ts";
+import { readConsumers } from "../repository/read-consumers.ts";
 
 /** How often consumers are asked that have work, and others. */
 const activeMs = 2_000;
@@ -54,7 +54,11 @@ export class ConsumerPositions {
   async ask(session: Session, info: Pick<StreamInfo, "config" | "state">): Promise<void> {
     [this.#isAsking, this.#isActive, this.#askedAt] = [true, false, this.#clock.monotonic()];
     try {
-      const { consumers } = await readConsumers(session, info, { consumers: this.news ?? this.#written });
+      const { consumers } = await readConsumers(session, {
+        stream: info.config.name,
+        consumerCount: info.state.consumer_count,
+        readStored: async () => this.news ?? this.#written,
+      });
       this.#isActive ||= consumers.some((one) => one.num_pending + one.num_ack_pending > 0);
       if (this.news || Object.keys(this.#difference(consumers)).length > 0) this.news = consumers;
     } catch {

@@ -47,6 +47,8 @@ export interface FailedStream {
 export interface AccountStreams {
   /** The largest first. */
   readonly streams: readonly StreamInfo[];
+  /** Whether a stream of this name is selected. */
+  readonly isMeant: (stream: string) => boolean;
   /** Streams that do not answer, and those that failed to load, selected or not. */
   readonly silent: readonly FailedStream[];
   /** All streams of the account, selected or not. */
@@ -95,7 +97,15 @@ export async function accountStreams(
   selection: BackupSelection,
 ): Promise<AccountStreams> {
   const { streams: wanted, exclude = [], allowEmpty = false, listed, shard, isCovered = () => true } = selection;
-  if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
+  if (listed)
+    return {
+      streams: listed.toSorted(largestFirst),
+      isMeant: () => false,
+      silent: [],
+      present: [],
+      vanished: [],
+      blocked: [],
+    };
   const { session, account } = context;
   const before = [...known.values()].filter((entry) => entry.account === account);
   const knownStreams = knownStreamsOf(account, before, selection);
@@ -136,6 +146,7 @@ export async function accountStreams(
   const failure = (stream: string, error: RelightError): FailedStream => ({ account, stream, status: "failed", error });
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
+    isMeant,
     silent: [
       ...missing.filter(isMeant).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
       ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad(stream))),

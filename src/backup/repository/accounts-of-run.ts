@@ -49,6 +49,11 @@ export async function accountsOfRun<Given extends Options>(
       if (failed[0] && done.length + failedAccounts.length === 1) throw failed[0].error;
       return { done, failedAccounts, accounts, present: done.flatMap((one) => one.present), vanished: [], failed: [] };
     },
+    async revisit(names, work) {
+      const wanted = accounts.filter(({ account }) => names.includes(account));
+      const { failed } = await inEachAccount(given, { accounts: wanted, atOnce: 1 }, work);
+      return failed.map(({ account: { account }, error }) => ({ account, error }));
+    },
   };
   return [ofSessions, withKeys(given, names)];
 }

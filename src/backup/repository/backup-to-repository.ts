@@ -16,6 +16,7 @@ import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
+import { newTurns, type StreamInRun } from "./account-backup.ts";
 import {
   type AccountStreams,
   type BackupSelection,
@@ -42,12 +43,12 @@ import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
 import { repackInRun } from "./repack-in-run.ts";
 import type { Repack } from "./repack-streams.ts";
 import { RestoreWatch } from "./restore-watch.ts";
-import { newTurns, type StreamInRun, storeAccount } from "./store-account.ts";
+import { storeAccounts } from "./store-accounts.ts";
 import type { StoreContext } from "./store-context.ts";
 import { vanishedAtRestart } from "./vanished-at-restart.ts";
 
+export type { StreamInRun } from "./account-backup.ts";
 export type { FailedAccount } from "./named-accounts.ts";
-export type { StreamInRun } from "./store-account.ts";
 
 export interface RepositoryBackupOptions extends Context, BackupSelection, ProgressOptions {
   /** A restore is about to change the streams, so `latest` must not mean what this run stores. */
@@ -173,6 +174,7 @@ async function storeAndCommit(
     started: run.started.toISOString(),
     now,
     restores,
+    positions: new Map(),
     isSafety: options.isSafety,
     run,
     progress,
@@ -185,9 +187,7 @@ async function storeAndCommit(
     compareWithinMs,
     scratch: options.scratch ?? tmpdir(),
   };
-  const visited = await ofRun.visit(run.known, options, (one) =>
-    storeAccount({ ...shared, ...one }, run.known, { ...options, followed, turns }),
-  );
+  const visited = await storeAccounts(shared, ofRun, { ...options, followed, turns });
   const { done, failedAccounts, accounts, present } = visited;
   await progress.settled();
   const gone = await restores.reallyGone([...done.flatMap((one) => one.vanished), ...visited.vanished]);

@@ -10,7 +10,6 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
-import type { StoreContext } from "./store-context.ts";
 
 /** A snapshot of such a stream costs no more than reading its new messages. */
 const smallBytes = 4 * 1024 * 1024;
@@ -22,7 +21,7 @@ const mediumBytes = 64 * 1024 * 1024;
  * Returns undefined if there is nothing to add. Consumers then resume at their acknowledgement floors.
  */
 export async function readConsumerStates(
-  { session, signal }: Pick<StoreContext, "session" | "signal">,
+  { session, signal }: Context & { readonly session: Session },
   info: StreamInfo,
   consumers: readonly StoredConsumer[],
 ): Promise<readonly StoredConsumer[] | undefined> {

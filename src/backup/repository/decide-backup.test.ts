@@ -37,7 +37,6 @@ const readingOf = ({ stored, ...more }: Changes = {}): Reading => ({
     ...stored,
   },
   checked: { kind: "unread", compared: round },
-  exactConsumers: undefined,
   keys: {},
   history: { notes: [], beforeLosses: [] },
   merged: { segments: [segmentIn("merged")], differs: false },
@@ -146,10 +145,9 @@ describe("the new backup of a stream", () => {
 describe("the consumers of a new backup", () => {
   const consumers = [consumer("one")];
 
-  it("have their exact states where those were read", () => {
-    const exactConsumers = [{ ...consumer("one"), exactState: "AA==" }];
-    assert.deepEqual(backupOf({ consumers }).record.consumers, consumers);
-    assert.deepEqual(backupOf({ consumers }, { exactConsumers }).record.consumers, exactConsumers);
+  it("are stored as they were read, with their exact states", () => {
+    const exact = [{ ...consumer("one"), exactState: "AA==" }, consumer("two")];
+    assert.deepEqual(backupOf({ consumers: exact }).record.consumers, exact);
   });
 
   it("are dated by the lower sequence, if all have answered and the stream is still the same", () => {

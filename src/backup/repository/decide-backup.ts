@@ -2,12 +2,7 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import {
-  type EarlierStream,
-  packsOfRecord,
-  type StoredConsumer,
-  type StreamRecord,
-} from "../../repository/snapshots/stream-record.ts";
+import { type EarlierStream, packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { countText } from "../../text/text.ts";
 import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
@@ -28,8 +23,6 @@ export interface Reading {
   readonly stored: StoredMessages;
   /** What the server says about the last backup, now that the stream was read. */
   readonly checked: CheckedBackup | undefined;
-  /** The consumers with their exact states, if those were read. */
-  readonly exactConsumers: readonly StoredConsumer[] | undefined;
   readonly keys: JudgedKeys;
   /** Undefined without a last backup. */
   readonly history: History | undefined;
@@ -70,7 +63,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     serverVersion: run.serverVersion,
     config: withoutAside(info.config),
     state: withoutDeleted(info.state),
-    consumers: reading.exactConsumers ?? consumers,
+    consumers,
     consumersAfter: sequenceOfConsumers(look, info),
     cluster: info.cluster?.name,
     takenAt,

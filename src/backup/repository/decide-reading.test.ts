@@ -86,10 +86,8 @@ describe("before a stream is read", () => {
   });
 
   it("it is asked again after anything that took time", () => {
-    const stale = (hasRead: boolean) =>
-      [undefined, unread, confirmed(), diverged].map((checked) => isStale({ checked }, hasRead));
-    assert.deepEqual(stale(false), [false, false, true, true]);
-    assert.deepEqual(stale(true), [true, true, true, true]);
+    const stale = [undefined, unread, confirmed(), diverged].map((checked) => isStale({ checked }));
+    assert.deepEqual(stale, [false, false, true, true]);
   });
 
   it("RP-42: only a backup that the server does not contradict is continued, with its repairs", () => {

@@ -5,18 +5,17 @@ import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import type { ComparedStream } from "./compare-with-backup.ts";
 import type { FollowedLoss } from "./followed-losses.ts";
 import type { IntactRecord } from "./intact-record.ts";
+import type { Positions } from "./read-positions.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What a run knows of a stream before it reads new messages. */
-export interface FirstLook extends ComparedStream {
+export interface FirstLook extends ComparedStream, Omit<Positions, "readAt"> {
   /** The entry of its last backup. */
   readonly before: StreamEntry | undefined;
   /** The record of that entry, unless it is damaged. */
   readonly intact: IntactRecord | undefined;
   /** What the server lacks of a followed state. */
   readonly loss: FollowedLoss | undefined;
-  /** The names of the consumers that are ahead of the stream. */
-  readonly ahead: readonly string[];
   /** All stored messages were compared. */
   readonly isInDoubt: boolean;
   /** What the server says about the last backup. */
@@ -58,12 +57,9 @@ export function unchangedEntry(
   return { ...before, takenAt: started, vanishedAt: null, compared: checked.compared, isSafety };
 }
 
-/**
- * Whether the stream has to be asked for its state again. Consumers may have moved on while their states were read, and
- * a comparison takes time. Pure.
- */
-export const isStale = ({ checked }: Pick<FirstLook, "checked">, hasReadConsumers: boolean): boolean =>
-  hasReadConsumers || (checked !== undefined && checked.kind !== "unread");
+/** Whether the stream has to be asked for its state again, because a comparison with the server has taken time. Pure. */
+export const isStale = ({ checked }: Pick<FirstLook, "checked">): boolean =>
+  checked !== undefined && checked.kind !== "unread";
 
 /** The record that new messages are added to, or undefined if the whole stream has to be read. Pure. */
 export function recordToContinue({ record }: LastBackup, checked: CheckedBackup): StreamRecord | undefined {

@@ -37,6 +37,11 @@ export interface AccountsOfRun {
     selection: BackupSelection,
     work: (account: NamedSession) => Promise<Result>,
   ): Promise<Visited<Result>>;
+  /** Does more work in accounts that {@link visit} has reached. Returns those that failed. Throws CANCELLED. */
+  revisit(
+    accounts: readonly string[],
+    work: (account: NamedSession) => Promise<void>,
+  ): Promise<readonly FailedAccount[]>;
 }
 
 export type AccountWork = Pick<AccountStreams, "present" | "unlisted">;

@@ -27,6 +27,7 @@ import { judgeHistory } from "./judge-history.ts";
 import { judgeKeys } from "./judge-keys.ts";
 import { exactState } from "./live-messages.ts";
 import { type FailedAccount, missingStreams, type NamedSession, vanishedSince } from "./named-accounts.ts";
+import { readConsumers } from "./read-consumers.ts";
 import { RestoreWatch } from "./restore-watch.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -123,7 +124,10 @@ async function planStream(
   const { repository, damaged, now } = context;
   const intact = before && (await readIntact(repository, before.record, damaged));
   const known = intact?.record;
-  const { seen, isUnchanged, disagrees } = await compareWithBackup({ session, started: now(), now }, listed, known);
+  const request = { stream: listed.config.name, consumerCount: listed.state.consumer_count };
+  const { consumers } = await readConsumers(session, { ...request, readStored: async () => known?.consumers ?? [] });
+  const current = { listed: { info: listed, takenAt: now() }, consumers };
+  const { seen, isUnchanged, disagrees } = await compareWithBackup({ session, now }, current, known);
   const { info } = seen;
   const { state } = info;
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };

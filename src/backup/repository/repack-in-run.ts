@@ -1,10 +1,10 @@
 import { readRepacks } from "../../repository/reports/repacks.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { StreamInRun } from "./account-backup.ts";
 import type { AccountStreams } from "./account-streams.ts";
 import type { AccountsOfRun, NamedSession } from "./named-accounts.ts";
 import { type RepackedStreams, type RepackOptions, repackStreams } from "./repack-streams.ts";
-import type { StreamInRun } from "./store-account.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** A run that has stored its streams, and has not committed yet. */

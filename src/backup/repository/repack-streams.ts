@@ -5,6 +5,7 @@ import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
+import { seeStream } from "./live-messages.ts";
 import { needsOwnPacks, planRepack, type RepackContext, type StreamMove } from "./plan-repack.ts";
 import type { RepackTurn } from "./repack-turn.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -123,8 +124,8 @@ async function fromRepository(
 
 /** The stream may have lost messages since it was stored, so this is a further backup of it. */
 async function fromServer(context: StoreContext, entry: StreamEntry): Promise<Moved | undefined> {
-  const info = await context.session.api.streamInfo(entry.stream);
-  return await storeStream({ ...context, compareWithinMs: Number.POSITIVE_INFINITY }, info, { entry });
+  const state = await seeStream(context.session, entry.stream, context.now, context);
+  return await storeStream({ ...context, compareWithinMs: Number.POSITIVE_INFINITY }, state, { entry });
 }
 
 async function needsOneOf(

@@ -124,6 +124,21 @@ export class SiteAccounts implements AccountsOfRun {
     };
   }
 
+  async revisit(
+    accounts: readonly string[],
+    work: (account: NamedSession) => Promise<void>,
+  ): Promise<readonly FailedAccount[]> {
+    const { failed } = await inEachAccount(
+      { signal: this.#signal },
+      { accounts, atOnce: accountsAtOnce },
+      async (account) => {
+        await using session = await this.#open(account);
+        await work({ session, account });
+      },
+    );
+    return failed;
+  }
+
   #open(identity: string): ReturnType<SiteSource["open"]> {
     return this.#source.open(identity, { purpose: "backup", signal: this.#signal });
   }

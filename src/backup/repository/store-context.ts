@@ -7,6 +7,7 @@ import type { Context } from "../../system/context.ts";
 import type { MergeBudget } from "./merge-levels.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
+import type { Positions } from "./read-positions.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
 
 /** Shared by all streams of a run. */
@@ -21,6 +22,8 @@ export interface StoreContext extends Context {
   /** Whether `verify` found a difference between a stream and this backup of it. */
   readonly isSuspect: (entry: StreamEntry) => boolean;
   readonly restores: RestoreWatch;
+  /** The consumers of all streams that had any, from before the run read any stream. By "ACCOUNT/STREAM". */
+  readonly positions: Map<string, Positions>;
   /** For the entries that the run makes: see `StreamEntry.isSafety`. */
   readonly isSafety?: true | undefined;
   /** Every stored message is compared with the server once in this time. */

@@ -1,14 +1,13 @@
-import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
-import { readConsumerStates } from "./consumer-states.ts";
-import { findConsumersAhead } from "./consumers-ahead.ts";
 import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
 import {
   type FirstLook,
@@ -29,6 +28,7 @@ import { judgeHistory } from "./judge-history.ts";
 import { judgeKeys } from "./judge-keys.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
+import { checkPositions, fitsStream, type Positions, readPositions } from "./read-positions.ts";
 import { resumeAfter, resumeAnew } from "./resume-stream.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
@@ -43,18 +43,18 @@ export interface StoredInRun {
 }
 
 /**
- * Stores the current state of one stream. `listed`: the stream from the account's list. `judgedBy`: its last backup.
+ * Stores the current state of one stream. `listed`: its state from after `context.positions` were read. `judgedBy`: its last backup.
  * Returns undefined if a restore is changing the stream.
  *
  * Throws what reading the stream and writing to the repository throw.
  */
 export async function storeStream(
   context: StoreContext,
-  listed: StreamInfo,
+  listed: SeenStream,
   judgedBy: JudgedBy | undefined,
 ): Promise<StoredInRun | undefined> {
   const { session, account } = context;
-  const stream = listed.config.name;
+  const stream = listed.info.config.name;
   const look = await lookAt(context, listed, judgedBy);
   if (!look) return undefined;
   const isHeld = look.consumers.some(({ config }) => isHeldConsumer(config));
@@ -80,16 +80,19 @@ export async function storeStream(
 /** Compares a stream with its last backup. Returns undefined if a restore is changing the stream. */
 async function lookAt(
   context: StoreContext,
-  listed: StreamInfo,
+  listed: SeenStream,
   judgedBy: JudgedBy | undefined,
 ): Promise<FirstLook | undefined> {
-  const { session, repository, account, restores } = context;
+  const { repository, account, restores } = context;
   const { entry: before, loss } = judgedBy ?? {};
   const intact = before && (await readIntact(repository, before.record, context.damaged));
-  const current = { before, intact, loss, ...(await compareWithBackup(context, listed, intact?.record)) };
-  if (waitsForRestore(current) && restores.postpones({ account, stream: listed.config.name })) return undefined;
-  const { info } = current.seen;
-  const ahead = await findConsumersAhead(context, session, info, current.consumers);
+  const { positions, state } = await positionsOf(context, listed, intact?.record.consumers ?? []);
+  const compared = await compareWithBackup(context, { listed: state, consumers: positions.consumers }, intact?.record);
+  const { info } = compared.seen;
+  if (waitsForRestore({ before, ...compared }) && restores.postpones({ account, stream: info.config.name }))
+    return undefined;
+  const checkedPositions = compared.isUnchanged ? positions : await checkPositions(context, info, positions);
+  const current = { before, intact, loss, ...compared, ...checkedPositions };
   const last = lastBackupOf(current);
   const isInDoubt = hasDoubt(current, context.isSuspect);
   const checked: CheckedBackup | undefined =
@@ -97,7 +100,28 @@ async function lookAt(
       ? { kind: "diverged", reason: loss.diverged }
       : last && (await checkBackup(context, last, { info, isInDoubt }));
   const expired = expiredHistories(context, info);
-  return { ...current, ahead, isInDoubt, checked, expired, restores: before ? restores.since(before) : [] };
+  return { ...current, isInDoubt, checked, expired, restores: before ? restores.since(before) : [] };
+}
+
+/**
+ * The positions that the run has read before any stream, and a state of the stream that is later than they are.
+ *
+ * A stream that had no consumers then is stored without any. A new consumer may have acknowledged work whose result is
+ * in a stream that the run has already stored.
+ */
+async function positionsOf(
+  context: StoreContext,
+  listed: SeenStream,
+  stored: readonly StoredConsumer[],
+): Promise<{ readonly positions: Positions; readonly state: SeenStream }> {
+  const { info } = listed;
+  const early = context.positions.get(keyOf({ account: context.account, stream: info.config.name }));
+  if (early && fitsStream(early, info)) return { positions: early, state: listed };
+  // A safety backup must have every consumer, and a count of 0 does not prove that stored consumers were deleted.
+  if (early === undefined && stored.length === 0 && !(context.isSafety && info.state.consumer_count > 0))
+    return { positions: { consumers: [], missing: [], ahead: [], beforeConsumers: info, readAt: 0 }, state: listed };
+  const positions = await readPositions(context, info, async () => stored);
+  return { positions, state: await seeStream(context.session, info.config.name, context.now, context) };
 }
 
 /** Stores the messages of a stream that has changed, and judges its history. Returns undefined as `lookAt` does. */
@@ -107,10 +131,7 @@ async function readChanges(
 ): Promise<(Reading & Pick<StoredChanges, "how">) | undefined> {
   const { seen, isInDoubt } = look;
   const last = lastBackupOf(look);
-  const exactConsumers = await readConsumerStates(context, seen.info, look.consumers);
-  const first = isStale(look, exactConsumers !== undefined)
-    ? await seeStream(context.session, seen.info.config.name, context.now, context)
-    : seen;
+  const first = isStale(look) ? await seeStream(context.session, seen.info.config.name, context.now, context) : seen;
   const { stored, how, checked } =
     last && look.checked
       ? await storeChanges(context, first, { last, checked: look.checked, isInDoubt })
@@ -122,7 +143,7 @@ async function readChanges(
   if (history?.difference) await ifWritable(markDifference(context.repository, history.difference));
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
-  return { stored, how, checked, exactConsumers, keys, history, merged };
+  return { stored, how, checked, keys, history, merged };
 }
 
 interface StoredChanges {

@@ -1,7 +1,7 @@
+import type { StreamInRun } from "../../backup/repository/account-backup.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
-import type { StreamInRun } from "../../backup/repository/store-account.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";

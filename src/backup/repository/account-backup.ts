@@ -1,0 +1,235 @@
+import { asRelightError, ignoring, type RelightError } from "../../errors.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamList } from "../../jetstream/jetstream-api.ts";
+import { unfinishedWithConsumers } from "../../jetstream/unfinished-restore.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { inShard } from "../../repository/snapshots/shard.ts";
+import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
+import { inParallel, inTurns, type Turns } from "../../system/in-parallel.ts";
+import { type AccountStreams, accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
+import { bytesAbove } from "./bytes-above.ts";
+import type { FollowedLosses } from "./followed-losses.ts";
+import { readIntact } from "./intact-record.ts";
+import { type SeenStream, seeStream } from "./live-messages.ts";
+import { suitsBlocks } from "./read-blocks.ts";
+import { type ReadPhase, readOrder, readPhaseOf } from "./read-order.ts";
+import { readPositions } from "./read-positions.ts";
+import type { StoreContext } from "./store-context.ts";
+import { type StoredInRun, storeStream } from "./store-stream.ts";
+
+export type StreamInRun =
+  | ({ readonly account: string; readonly stream: string; readonly status: "stored" } & StoredInRun)
+  | FailedStream;
+
+/** What a run did for one account. */
+export interface AccountInRun
+  extends Pick<AccountStreams, "present" | "vanished" | "isLoadChecked" | "blocked" | "unlisted"> {
+  readonly results: readonly StreamInRun[];
+  /** Of a few streams, by "ACCOUNT/STREAM". */
+  readonly raftGroups: readonly (readonly [key: string, group: string])[];
+}
+
+type Lane = "heavy" | "large" | "small";
+
+export interface AccountOptions extends BackupSelection {
+  readonly followed: FollowedLosses;
+  /** Shared by all accounts, so that memory does not grow with their number. */
+  readonly turns: Readonly<Record<Lane, Turns>>;
+  readonly onResult?: ((result: StreamInRun) => void) | undefined;
+}
+
+/** How many streams are stored in parallel. Small ones mostly wait for round trips. */
+const concurrency: Readonly<Record<Lane, number>> = { heavy: 1, large: 4, small: 12 };
+const smallBytes = 256 * 1024;
+/** Beside a follower, streams with more new bytes than this take turns, as each holds its segments in memory. */
+const heavyBytes = 4 * 1024 * 1024;
+/** Up to this share of an account's streams, requests by name cost less than a list. */
+const maxShareByName = 0.25;
+
+export const newTurns = (): AccountOptions["turns"] => ({
+  heavy: inTurns(concurrency.heavy),
+  large: inTurns(concurrency.large),
+  small: inTurns(concurrency.small),
+});
+
+/** One account's part of a run. It holds no session, so the account need not stay open between two phases. */
+export class AccountBackup {
+  readonly account: string;
+  readonly present: AccountStreams["present"];
+  readonly unlisted: AccountStreams["unlisted"];
+  /** Streams that were created after the first listing. */
+  readonly newStreams: AccountStreams["present"][number][] = [];
+  readonly #listing: AccountStreams;
+  readonly #options: AccountOptions;
+  /** The streams that have no result yet, by name, the largest first. */
+  readonly #remaining = new Map<string, { readonly info: StreamInfo; readonly phase: ReadPhase }>();
+  readonly #results: StreamInRun[] = [];
+  readonly #held: AccountInRun["blocked"][number][] = [];
+  #isRelisted = false;
+
+  private constructor(account: string, listing: AccountStreams, options: AccountOptions) {
+    this.account = account;
+    this.present = listing.present;
+    this.unlisted = listing.unlisted;
+    this.#listing = listing;
+    this.#options = options;
+    for (const info of listing.streams)
+      this.#remaining.set(info.config.name, { info, phase: readPhaseOf(info.config) });
+  }
+
+  /** Lists the streams, and adds the positions of their consumers to the context. Throws what `accountStreams` throws. */
+  static async begin(context: StoreContext, options: AccountOptions): Promise<AccountBackup> {
+    const listing = await accountStreams(context, context.run.known, options);
+    const backup = new AccountBackup(context.account, listing, options);
+    for (const failure of listing.silent) backup.#settle(failure);
+    context.progress.expect(listing.streams.reduce((sum, info) => sum + newBytes(context, info), 0));
+    const withConsumers = listing.streams.filter(({ state }) => state.consumer_count > 0);
+    await inParallel(withConsumers, concurrency.small, (info) =>
+      options.turns.small(() => backup.#attempt(context, info.config.name, () => notePositions(context, info))),
+    );
+    return backup;
+  }
+
+  has(phase: ReadPhase): boolean {
+    return [...this.#remaining.values()].some((stream) => stream.phase === phase);
+  }
+
+  /** Stores the streams of one phase. `isListOutdated`: the run has read something since it listed them. Throws CANCELLED. */
+  async store(context: StoreContext, phase: ReadPhase, isListOutdated: boolean): Promise<void> {
+    const current = isListOutdated ? await this.#refresh(context, phase) : undefined;
+    const stateOf = async (info: StreamInfo): Promise<SeenStream> => {
+      if (!current) return { info, takenAt: context.started };
+      return (
+        current.get(info.config.name) ?? (await seeStream(context.session, info.config.name, context.now, context))
+      );
+    };
+    const storeOne = (info: StreamInfo): Promise<void> =>
+      this.#attempt(context, info.config.name, async () => this.#storeStream(context, await stateOf(info)));
+    const lanes = Map.groupBy(this.#streamsOf(phase), (info) => laneOf(context, info));
+    await Promise.all(
+      Array.from(lanes, ([lane, streams]) =>
+        inParallel(streams, concurrency[lane], (info) => this.#options.turns[lane](() => storeOne(info))),
+      ),
+    );
+  }
+
+  /** The account could not be opened again. */
+  failRemaining(error: RelightError): void {
+    for (const stream of [...this.#remaining.keys()]) this.#fail(stream, error);
+  }
+
+  get result(): AccountInRun {
+    const { account } = this;
+    const { streams, vanished, isLoadChecked, blocked, unlisted } = this.#listing;
+    const raftGroups = streams.flatMap(({ config, cluster }) =>
+      cluster?.raft_group ? [[keyOf({ account, stream: config.name }), cluster.raft_group] as const] : [],
+    );
+    return {
+      results: this.#results,
+      raftGroups: raftGroups.slice(0, 3),
+      present: [...this.present, ...this.newStreams],
+      vanished,
+      isLoadChecked,
+      unlisted,
+      blocked: [...blocked, ...this.#held],
+    };
+  }
+
+  #streamsOf(phase: ReadPhase): StreamInfo[] {
+    return [...this.#remaining.values()].filter((stream) => stream.phase === phase).map(({ info }) => info);
+  }
+
+  /** The current states of the streams. One that is missing from the result has to be requested by itself. */
+  async #refresh(context: StoreContext, phase: ReadPhase): Promise<ReadonlyMap<string, SeenStream>> {
+    const { listed, shard } = this.#options;
+    const mayList = listed === undefined && this.unlisted === undefined;
+    const isMost = this.#streamsOf(phase).length > maxShareByName * this.present.length;
+    // The first list after the positions also finds the streams that workers have created for their results.
+    if (!mayList || (this.#isRelisted && !isMost)) return new Map();
+    const takenAt = context.now();
+    const list = await context.session.api.streams(inShard(this.account, shard)).catch(ignoring());
+    if (list === undefined) return new Map();
+    if (!this.#isRelisted) this.#addNewStreams(list, phase);
+    this.#isRelisted = true;
+    for (const stream of list.missing.filter((name) => this.#remaining.get(name)?.phase === phase))
+      await this.#attempt(context, stream, () => Promise.reject(silentStream(stream, list.offline[stream])));
+    return new Map(list.streams.map((info) => [info.config.name, { info, takenAt }]));
+  }
+
+  #addNewStreams({ streams }: StreamList, currentPhase: ReadPhase): void {
+    const { present, vanished, isMeant } = this.#listing;
+    const known = new Set([...present, ...vanished].map(({ stream }) => stream));
+    for (const info of streams.filter(({ config }) => !known.has(config.name) && isMeant(config.name))) {
+      const ownPhase = readPhaseOf(info.config);
+      const hasPassed = readOrder.indexOf(ownPhase) < readOrder.indexOf(currentPhase);
+      this.#remaining.set(info.config.name, { info, phase: hasPassed ? currentPhase : ownPhase });
+      this.newStreams.push({ account: this.account, stream: info.config.name });
+    }
+  }
+
+  async #storeStream(context: StoreContext, listed: SeenStream): Promise<void> {
+    const { account } = this;
+    const { info } = listed;
+    const stream = info.config.name;
+    const isSafety = this.#options.listed !== undefined;
+    const entry = context.run.known.get(keyOf({ account, stream }));
+    const last = entry && (await this.#options.followed.lastBackup(context, isSafety ? undefined : info, entry));
+    const stored = await storeStream(context, listed, last);
+    this.#remaining.delete(stream);
+    if (stored) this.#settle({ account, stream, status: "stored", ...stored });
+    // The notice of a killed restore postpones its stream for a while.
+    const mayBeHeld = !isSafety && (stored?.isHeld ?? true);
+    const unfinished = mayBeHeld && (await unfinishedWithConsumers(context.session.api, info));
+    if (unfinished && unfinished.kind === "held") this.#held.push({ account, stream, run: unfinished.run });
+  }
+
+  /** If the work fails, the stream is failed or postponed, and the others continue. Throws CANCELLED. */
+  async #attempt({ signal, restores }: StoreContext, stream: string, work: () => Promise<void>): Promise<void> {
+    signal?.throwIfAborted();
+    try {
+      await work();
+    } catch (error) {
+      signal?.throwIfAborted();
+      // A restore may have deleted the stream while it was read. If the store fails too, the first error says more.
+      await restores.refresh().catch(() => {});
+      if (restores.postpones({ account: this.account, stream })) this.#remaining.delete(stream);
+      else this.#fail(stream, asRelightError(error));
+    }
+  }
+
+  #fail(stream: string, error: RelightError): void {
+    this.#remaining.delete(stream);
+    this.#settle({ account: this.account, stream, status: "failed", error });
+  }
+
+  #settle(result: StreamInRun): void {
+    this.#results.push(result);
+    this.#options.onResult?.(result);
+  }
+}
+
+async function notePositions(context: StoreContext, info: StreamInfo): Promise<void> {
+  const key = keyOf({ account: context.account, stream: info.config.name });
+  const entry = context.run.known.get(key);
+  let stored: readonly StoredConsumer[] | undefined;
+  const readStored = async (): Promise<readonly StoredConsumer[]> => {
+    stored ??= (entry && (await readIntact(context.repository, entry.record, context.damaged)))?.record.consumers ?? [];
+    return stored;
+  };
+  context.positions.set(key, await readPositions(context, info, readStored));
+}
+
+function newBytes({ account, run }: StoreContext, info: StreamInfo): number {
+  const stream = info.config.name;
+  const checkpointed = run.findPart(account, stream)?.through ?? 0;
+  return bytesAbove(info, Math.max(checkpointed, run.known.get(keyOf({ account, stream }))?.lastSequence ?? 0));
+}
+
+function laneOf(context: StoreContext, info: StreamInfo): Lane {
+  if (context.run.messages.isLean && newBytes(context, info) > heavyBytes) return "heavy";
+  // Each snapshot takes some 20 MiB of memory, and one keeps the threads busy.
+  const isNew = !context.run.known.has(keyOf({ account: context.account, stream: info.config.name }));
+  if (isNew && suitsBlocks(context.session.api, info)) return "heavy";
+  return info.state.bytes > smallBytes ? "large" : "small";
+}

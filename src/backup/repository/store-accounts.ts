@@ -1,0 +1,34 @@
+import { AccountBackup, type AccountInRun, type AccountOptions } from "./account-backup.ts";
+import type { AccountsOfRun, NamedSession, Visited } from "./named-accounts.ts";
+import { readOrder } from "./read-order.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/**
+ * Stores the streams of all accounts in the {@link readOrder}. Each phase ends in all accounts before the next begins,
+ * because a worker may publish its result in another account. Throws what `visit` throws.
+ */
+export async function storeAccounts(
+  shared: Omit<StoreContext, keyof NamedSession>,
+  ofRun: AccountsOfRun,
+  options: AccountOptions,
+): Promise<Visited<AccountInRun>> {
+  const visited = await ofRun.visit(shared.run.known, options, (named) =>
+    AccountBackup.begin({ ...shared, ...named }, options),
+  );
+  let isListOutdated = shared.positions.size > 0;
+  for (const phase of readOrder) {
+    const due = new Map(visited.done.filter((backup) => backup.has(phase)).map((backup) => [backup.account, backup]));
+    if (due.size === 0) continue;
+    const failed = await ofRun.revisit([...due.keys()], async (named) => {
+      await due.get(named.account)?.store({ ...shared, ...named }, phase, isListOutdated);
+    });
+    for (const { account, error } of failed) due.get(account)?.failRemaining(error);
+    isListOutdated = true;
+  }
+  const newStreams = visited.done.flatMap((backup) => backup.newStreams);
+  return {
+    ...visited,
+    done: visited.done.map((backup) => backup.result),
+    present: [...visited.present, ...newStreams],
+  };
+}
