@@ -23,6 +23,7 @@ import { type Accident, inTimeOrder, isBetweenBackups, isLaterLimit, toldAcciden
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
+import { warnOfMixedRuns } from "./mixed-runs.ts";
 
 /** What somebody wants back from a repository, in one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety"> {
@@ -101,7 +102,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
   const { purpose, snapshot, at, latestAt, streams, account } = request;
   const withGone = isLatestMerge(request) || (await isEmptied(repository, request));
   let gone: readonly StreamEntry[] = [];
-  const states = await selectStreams(repository, {
+  const found = await selectStreams(repository, {
     snapshot,
     at: request.consumer === undefined ? at : undefined,
     latestAt,
@@ -113,15 +114,16 @@ export async function selectBackups(repository: Repository, request: BackupReque
       gone = entries;
     },
   });
-  if (purpose === "undo" && states.length > 1) {
+  if (purpose === "undo" && found.length > 1) {
     throw new RelightError("USAGE", `${streams.join(" ")} is more than one stream`, {
       hint: hintWith`For several streams: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
-  if (!withGone || states.every(({ entry }) => entry.vanishedAt === null)) return { states, gone };
+  if (!withGone || found.every(({ entry }) => entry.vanishedAt === null))
+    return { states: await warnOfMixedRuns(repository, found), gone };
   const isDeleted = ({ vanishedAt }: StreamEntry): boolean => vanishedAt !== null && streams.length === 0;
-  const settled = await settleSubjects(repository, states, isDeleted);
-  return { states: settled.states, gone: settled.superseded.map(({ entry }) => entry) };
+  const { states, superseded } = await settleSubjects(repository, found, isDeleted);
+  return { states: await warnOfMixedRuns(repository, states), gone: superseded.map(({ entry }) => entry) };
 }
 
 /** Whether all streams of an account are wanted, and its last backup has found none, as on a server with a new disk. */

@@ -11,6 +11,7 @@ import { timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
 import { findStreams } from "../../source/select-streams.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { warnOfMixedRuns } from "../choose/mixed-runs.ts";
 import { type Superseded, settleSubjects } from "../plan/settle-subjects.ts";
 import { accountsLostWith, lostWithSite } from "./lost-with-site.ts";
 
@@ -85,7 +86,7 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
   return {
     record,
-    states,
+    states: await warnOfMixedRuns(repository, states),
     superseded,
     deleted: states.flatMap(({ entry }) => (isDeleted(entry) ? keyOf(entry) : [])),
     others: others.filter(isThere),

@@ -1,0 +1,81 @@
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf, newestRuns, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { timeText } from "../../text/text.ts";
+import { readRecords } from "../plan/read-records.ts";
+
+/** The part of a snapshot that tells which streams its run has read. */
+type Run = Pick<Snapshot, "started" | "finished" | "shard">;
+
+/**
+ * Only the streams of one run are consistent with each other: see `readOrder`. Adds a warning to each stream that ends
+ * before the newest consumer positions of the restore were read. Throws the store's errors.
+ */
+export async function warnOfMixedRuns(
+  repository: Repository,
+  states: readonly StreamState[],
+): Promise<readonly StreamState[]> {
+  // A merge keeps the live consumers of a stream that has a safety snapshot.
+  const backups = states.filter(({ entry }) => !entry.isSafety);
+  if (new Set(backups.map(({ entry }) => entry.takenAt)).size <= 1) return states;
+  const newest = newestOf(backups);
+  if (newest === undefined || (await findOlder(repository, backups, newest)).length === 0) return states;
+  const recordsWork = await readRecords(repository, backups, recordsAcknowledgements);
+  const input = newestOf(backups.filter((state) => recordsWork.get(state)));
+  if (input === undefined) return states;
+  const older = new Set(await findOlder(repository, backups, input));
+  const warning =
+    `its backup is from an earlier run than that of ${input.entry.stream} (${timeText(input.entry.takenAt)}), ` +
+    "so it may lack the results of messages that are restored as acknowledged";
+  return states.map((state) =>
+    older.has(state) ? { ...state, warnings: [...(state.warnings ?? []), warning] } : state,
+  );
+}
+
+const recordsAcknowledgements = ({ config, consumers }: Pick<StreamRecord, "config" | "consumers">): boolean =>
+  removesAcknowledged(config) || consumers.some((consumer) => consumer.config.durable_name);
+
+const newestOf = (states: readonly StreamState[]): StreamState | undefined =>
+  states.reduce<StreamState | undefined>(
+    (newest, state) => (newest && newest.entry.takenAt >= state.entry.takenAt ? newest : state),
+    undefined,
+  );
+
+async function findOlder(
+  repository: Repository,
+  states: readonly StreamState[],
+  input: StreamState,
+): Promise<readonly StreamState[]> {
+  const run = input.entry.record.followed ? undefined : await findRun(repository, input);
+  return states.filter((state) => state !== input && endsBefore(state, input.entry, run));
+}
+
+/** Whether a stream may end before the consumers of `input` were read. `run`: the one that has stored `input`. Pure. */
+export function endsBefore(
+  { entry, next, until }: Pick<StreamState, "entry" | "next" | "until">,
+  input: StreamEntry,
+  run: Run | undefined,
+): boolean {
+  // The next backup has the messages up to the moment of the restore.
+  if (next !== undefined && until !== undefined) return false;
+  // A follower stores positions only when all its streams have caught up with them.
+  if (entry.record.followed && input.record.followed) return false;
+  if (run === undefined) return entry.takenAt < input.takenAt;
+  return entry.takenAt < (isInShard(entry, run.shard) ? run.started : run.finished);
+}
+
+/** Undefined if its snapshot is forgotten or damaged. */
+async function findRun(repository: Repository, { entry, isLatest }: StreamState): Promise<Run | undefined> {
+  const names = (await repository.snapshots({ newest: isLatest })).filter(
+    ({ time, shard }) => time.getTime() >= Date.parse(entry.takenAt) && isInShard(entry, shard),
+  );
+  for await (const snapshot of readableSnapshots(repository, names.slice(0, newestRuns))) {
+    const hasEntry = snapshot.streams.some((one) => one.takenAt === entry.takenAt && keyOf(one) === keyOf(entry));
+    if (hasEntry) return snapshot;
+  }
+  return undefined;
+}
