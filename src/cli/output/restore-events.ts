@@ -26,7 +26,7 @@ export function restoreEvents(
   const printStreamJson = jsonEvents(["checking", "sending"]);
   let isJob = false;
   let progress: JobProgress | undefined;
-  // A restore that fails its checks prints nothing on stdout, so these lines wait until it gets further, or follow its error.
+  // A single stream that fails its checks prints nothing on stdout. So its target waits for its plan, or follows its error.
   let targetLines: string[] = [];
   const printTargets = (print: (text: string) => void = printText): void => {
     for (const line of targetLines.splice(0)) print(`${line}\n`);
@@ -55,6 +55,7 @@ export function restoreEvents(
           break;
         case "targets":
           targetLines = addressLines(event.targets);
+          if (event.targets.length > 1) printTargets();
           return;
         case "asking":
           printTargets();
