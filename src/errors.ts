@@ -7,6 +7,7 @@
 
 import { Flag } from "./hints/flag.ts";
 import { type Hint, hintText, hintWith } from "./hints/hint.ts";
+import { loadFailureHint } from "./hints/load-failure-hint.ts";
 import { suggested } from "./hints/shell-command.ts";
 import { withoutSecrets } from "./text/without-secrets.ts";
 
@@ -143,12 +144,7 @@ const entries = {
     exit: ExitCode.failed,
     meaning:
       "The server failed to load the stream at startup. Its files are still on disk, and a restore would overwrite them.",
-    hint:
-      "Copy <store_dir>/jetstream/<account>/streams/<stream> to a safe location, and find the cause in the server log. " +
-      "If the encryption key is wrong or missing, restart the server with the correct key. " +
-      "Do not create the stream with a wrong key: that destroys its messages. " +
-      "If only meta.inf is damaged, create the stream with its original configuration, then restart the server to load its consumers. " +
-      "To restore a backup instead, move the directory out of the store and run the restore again.",
+    hint: loadFailureHint([]),
   },
   STREAM_OFFLINE: {
     exit: ExitCode.unreachable,

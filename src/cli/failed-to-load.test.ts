@@ -13,6 +13,7 @@ import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const refusal = /stream "ORDERS" failed to load; its files are still on the server's disk/;
+const location = /On server n1, copy <store_dir>\/jetstream\/APP\/streams\/ORDERS to/;
 const warning = /may only have failed to load/;
 
 describe("a stream that failed to load", () => {
@@ -25,14 +26,18 @@ describe("a stream that failed to load", () => {
       const files = await scene.readFiles();
 
       // No backup has seen the failure yet.
-      assert.match(await scene.relight(1, "undo", "ORDERS", "--yes", ...systemFlags), refusal);
+      const undo = await scene.relight(1, "undo", "ORDERS", "--yes", ...systemFlags);
+      assert.match(undo, refusal);
+      assert.match(undo, location);
       const backup = await scene.relight(3, "backup", ...systemFlags);
       assert.match(backup, refusal);
       assert.match(backup, /restart the server with the correct key/);
+      assert.match(backup, location);
       assert.doesNotMatch(backup, /relight undo|no longer in the account/);
       assert.match(await scene.run(1, "status", "-r", scene.path("repository")), /failed to load/);
       const list = await scene.relight(0, "undo", ...systemFlags);
       assert.match(list, /Failed to load \(not deleted\): ORDERS/);
+      assert.match(list, location);
       assert.doesNotMatch(list, /relight undo/);
 
       for (const args of [["ORDERS"], ["ORDERS", "--if-exists", "side-by-side"], ["OTHER", "--as", "ORDERS"]]) {

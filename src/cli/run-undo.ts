@@ -27,6 +27,7 @@ import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
+import { confirmPlan } from "./confirm.ts";
 import { engineOptions } from "./engine-options.ts";
 import { accountChoiceOf } from "./options/account-choice.ts";
 import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
@@ -52,7 +53,7 @@ export async function listAccidents(
   const [ofRun] = await accountsOfRun(repository, source, { signal });
   const known = "survey" in source ? await latestEntries(repository) : new Map();
   const { done, failedAccounts } = await ofRun.visit(known, {}, async ({ session, account }) => {
-    const { streams: found, consumers } = await (await Accidents.open(repository, session)).all();
+    const { streams: found, consumers, unchecked } = await (await Accidents.open(repository, session)).all();
     const streams = [...Map.groupBy(found, ({ stream }) => stream)].map(([stream, own]) => ({
       name: nameToType(session, { account, stream }),
       accidents: own.map((one) => ({ ...toldAccident(one), account })),
@@ -61,11 +62,13 @@ export async function listAccidents(
       name: nameToType(session, { ...one, account }),
       accident: { ...one, account },
     }));
-    return { account, streams, consumers: named, present: [] };
+    const uncheckedNames = unchecked.map((stream) => nameToType(session, { account, stream }));
+    return { account, streams, consumers: named, unchecked: uncheckedNames, present: [] };
   });
   const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
   const [streams, consumers] = [done.flatMap((one) => one.streams), done.flatMap((one) => one.consumers)];
-  return { kind: "listed", streams, consumers, failedAccounts, exitCode };
+  const unchecked = done.flatMap((one) => one.unchecked);
+  return { kind: "listed", streams, consumers, failedAccounts, unchecked, exitCode };
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */
@@ -87,6 +90,8 @@ export async function undoStream(
   const text = consumerAccident ? consumerAccidentText(consumerAccident) : accidents[0] && accidentText(accidents[0]);
   if (text) await context.onEvent({ kind: "accident", text });
   const options = await optionsToRestore(repository, chosen);
+  // A missing stream is otherwise created without a question.
+  const mayOverwriteFiles = accidents.some(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad);
   const opened = await restoreSources(context, session, {
     ...engineOptions(
       context,
@@ -94,6 +99,7 @@ export async function undoStream(
       { ...chosen.choices, ...(await oneStreamOptions(flags)) },
     ),
     ...options,
+    ...(mayOverwriteFiles && !flags.yes && { agree: () => confirmPlan(context.signal) }),
   });
   const results = await awaitWorkersOf(context, opened);
   const { entry } = chosen.selected.states[0] as StreamState;

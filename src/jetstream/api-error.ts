@@ -1,9 +1,11 @@
 import { RequestError, TimeoutError } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
 import { permissionDenied, refusedSubject } from "./permission-denied.ts";
+import { parseApiDomain } from "./stream-server.ts";
 
 /** Turns the error of an API answer into a RelightError. */
 export function apiError(subject: string, error: ApiErrorBody): RelightError {
@@ -29,6 +31,19 @@ export function apiError(subject: string, error: ApiErrorBody): RelightError {
   }
 }
 
+/** The error for a request that has no subscriber. For a domain, the usual cause is a leaf node that is offline. */
+export function noResponders(subject: string, cause?: unknown): RelightError {
+  const domain = parseApiDomain(subject);
+  const hint =
+    domain &&
+    `Check that the servers of domain "${domain}" are running and that their leaf connection is up, or correct ${Flag.jsDomain}.`;
+  return new RelightError("JETSTREAM_UNAVAILABLE", `nobody answers ${subject}`, {
+    cause,
+    context: { subject },
+    ...(hint && { hint }),
+  });
+}
+
 /** Turns a failed request into a RelightError. */
 export function requestError(subject: string, error: unknown, closed: boolean): RelightError {
   const options = { cause: error, context: { subject } };
@@ -38,7 +53,7 @@ export function requestError(subject: string, error: unknown, closed: boolean): 
     return new RelightError("TIMEOUT", `${subject} was not answered in time`, options);
   }
   if (error instanceof RequestError && error.isNoResponders()) {
-    return new RelightError("JETSTREAM_UNAVAILABLE", `nobody answers ${subject}`, options);
+    return noResponders(subject, error);
   }
   const text = error instanceof Error ? error.message : String(error);
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : "";

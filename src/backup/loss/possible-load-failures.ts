@@ -1,45 +1,62 @@
-import type { ServerInfo } from "@nats-io/nats-core";
+import type { StreamServer } from "../../jetstream/stream-server.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, readUndamaged, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 
 export const loadFailureWarning =
-  "The server has restarted, so the stream may only have failed to load. " +
-  'Check /healthz for "could not be recovered" first: a restore overwrites the files of such a stream';
+  "The stream may only have failed to load after a server restart. " +
+  'Check the server\'s /healthz for "could not be recovered" first: a restore overwrites the files of such a stream';
+
+type RunServers = Pick<Snapshot, "started" | "serverIds" | "streamServers">;
 
 /**
- * Without the server's health check, finds the missing streams that may only have failed to load: those that disappeared
- * from the disk of a standalone server across a restart. `server`: the running process. Returns their keys.
+ * Without the server's health check, finds the missing streams that may only have failed to load. That is every stream on
+ * disk, unless it is known to be clustered, or one server process ran from its last backup until it disappeared.
+ * `currentServer`: undefined if the account is reached only through another server. Returns the streams' keys.
  * Throws the store's errors.
  */
 export async function possibleLoadFailures(
   repository: Repository,
   missing: readonly StreamEntry[],
-  server: Pick<ServerInfo, "server_id" | "server_name"> | undefined,
+  currentServer: (account: string) => StreamServer | undefined,
 ): Promise<ReadonlySet<string>> {
-  if (missing.length === 0) return new Set();
+  const candidates = missing.filter(({ account }) => !currentServer(account)?.isClustered);
+  if (candidates.length === 0) return new Set();
   const snapshots = await repository.snapshots();
-  const serverIds = new Map<SnapshotName, Promise<string | undefined>>();
-  /** The server process that the run at this time was connected to. */
-  const serverIdAt = async (entry: StreamEntry, time: string): Promise<string | undefined> => {
+  const runs = new Map<SnapshotName, Promise<RunServers | undefined>>();
+  const readFirstRunAfter = async (entry: StreamEntry, time: string): Promise<RunServers | undefined> => {
     const name = snapshots.find((run) => run.time >= new Date(time) && isInShard(entry, run.shard));
     if (!name) return undefined;
-    const id = serverIds.get(name) ?? readUndamaged(repository, name).then((snapshot) => snapshot?.serverIds?.[0]);
-    serverIds.set(name, id);
-    return await id;
+    const run = runs.get(name) ?? readUndamaged(repository, name).then((snapshot) => snapshot && pickServers(snapshot));
+    runs.set(name, run);
+    return await run;
   };
-  const keys = readAhead(missing, 8, async (entry) => {
-    const before = await serverIdAt(entry, entry.record.followed?.since ?? entry.takenAt);
-    const after = entry.vanishedAt === null ? server?.server_id : await serverIdAt(entry, entry.vanishedAt);
-    if (before === undefined || before === after) return [];
+  const hasKeptRunning = async (entry: StreamEntry): Promise<boolean> => {
+    const backupTime = entry.record.followed?.since ?? entry.takenAt;
+    const backupRun = await readFirstRunAfter(entry, backupTime);
+    // If the backup's snapshot was forgotten, this is a later run, which may have started after the restart.
+    if (!backupRun || backupRun.started > backupTime) return false;
+    const lossRun = entry.vanishedAt === null ? undefined : await readFirstRunAfter(entry, entry.vanishedAt);
+    const idAfterLoss = lossRun?.streamServers?.[entry.account] ?? currentServer(entry.account)?.id;
+    // Older snapshots have only the run's first connection. A match still proves that this process was running.
+    const idAtBackup = backupRun.streamServers ? backupRun.streamServers[entry.account] : backupRun.serverIds?.[0];
+    return idAfterLoss !== undefined && idAfterLoss === idAtBackup;
+  };
+  const keys = readAhead(candidates, 8, async (entry) => {
+    if (await hasKeptRunning(entry)) return [];
     const record = await repository.readRecord(entry.record).catch(unlessUnreadable);
-    if (!record || record.config.storage === "memory") return [];
-    // A standalone leaf node reports its own name as its cluster. Without a configured name, that is its id.
-    const isStandalone = [undefined, server?.server_name, before].includes(record.cluster);
-    return isStandalone ? [keyOf(entry)] : [];
+    const isReplicated = (record?.config.num_replicas ?? 1) > 1;
+    return record?.config.storage === "memory" || isReplicated ? [] : [keyOf(entry)];
   });
   return new Set((await Array.fromAsync(keys)).flat());
 }
+
+/** Keeps the snapshot's entries out of the cache. */
+const pickServers = ({ started, serverIds, streamServers }: Snapshot): RunServers => ({
+  started,
+  serverIds,
+  streamServers,
+});

@@ -138,7 +138,7 @@ export async function accountStreams(
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
     silent: [
       ...missing.filter(isMeant).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
-      ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad(stream))),
+      ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad({ ...notLoaded.location, stream }))),
     ],
     present: [...present].map((stream) => ({ account, stream })),
     vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),

@@ -16,6 +16,7 @@ import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
+import { AccountServers } from "./account-servers.ts";
 import {
   type AccountStreams,
   type BackupSelection,
@@ -185,8 +186,9 @@ async function storeAndCommit(
     compareWithinMs,
     scratch: options.scratch ?? tmpdir(),
   };
+  const servers = new AccountServers(connection);
   const visited = await ofRun.visit(run.known, options, (one) =>
-    storeAccount({ ...shared, ...one }, run.known, { ...options, followed, turns }),
+    servers.track(one, () => storeAccount({ ...shared, ...one }, run.known, { ...options, followed, turns })),
   );
   const { done, failedAccounts, accounts, present } = visited;
   await progress.settled();
@@ -200,7 +202,7 @@ async function storeAndCommit(
   const maybeNotLoaded = await possibleLoadFailures(
     repository,
     unchecked.filter(({ vanishedAt }) => vanishedAt === null),
-    connection?.info,
+    servers.find,
   );
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
@@ -252,6 +254,7 @@ async function storeAndCommit(
     server,
     site,
     serverIds: connection?.info && [connection.info.server_id],
+    streamServers: servers.standaloneIds,
     raftGroups: raftGroups.length > 0 ? Object.fromEntries(raftGroups) : undefined,
     whole: options.listed ? undefined : wholeAccounts(visited, content, { shard: run.shard, isSite: !!siteRecord }),
     siteRecord,

@@ -2,6 +2,7 @@ import { asRelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
+import { findStreamServer } from "../../jetstream/stream-server.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
@@ -80,7 +81,8 @@ export async function planBackup(
       known,
       options,
     );
-    const maybeNotLoaded = await possibleLoadFailures(repository, isLoadChecked ? [] : vanished, connection?.info);
+    const server = findStreamServer(one.session.api);
+    const maybeNotLoaded = await possibleLoadFailures(repository, isLoadChecked ? [] : vanished, () => server);
     unexpected.push(...vanishedSince(await restores.reallyGone(vanished), maybeNotLoaded));
     if (unlisted) unexpected.push(unlisted);
     const planned: (PlannedStream | FailedStream)[] = [...silent];

@@ -1,5 +1,6 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { inEachAccount } from "../../jetstream/accounts/in-each-account.ts";
 import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
@@ -22,7 +23,8 @@ type Named = Pick<StreamEntry, "account" | "stream">;
 /** Most accounts are small, so a run mostly waits for their connections and lists. */
 const accountsAtOnce = 6;
 
-const cutOffHint = `Check the leaf connection of the domain. If it is gone for good, leave it out with ${Flag.exclude} '*@DOMAIN/*'.`;
+const cutOffHint = (domain: string): string =>
+  `Check the leaf connection of the domain. If it is gone for good, leave it out with ${Flag.exclude} ${shellCommand`${`*@${domain}/*`}`}.`;
 
 /** The accounts that the system account sees. Each is open only while its streams are read. */
 export class SiteAccounts implements AccountsOfRun {
@@ -190,7 +192,7 @@ export class SiteAccounts implements AccountsOfRun {
     const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
       cause: error,
-      hint: isCutOff ? cutOffHint : error.hint,
+      hint: isCutOff ? cutOffHint(domain) : error.hint,
       context: { ...error.context, streams, reason: why },
     });
   }

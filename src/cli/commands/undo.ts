@@ -51,7 +51,8 @@ export function registerUndo(parent: Command): void {
       .summary("bring back what a stream has lost, and keep what came since")
       .description(
         "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. It shows a plan, and asks\n" +
-          "before it changes a stream that exists. Without a stream, it lists the accidents that it can undo.\n\n" +
+          "before it changes a stream that exists or may have failed to load. Without a stream, it lists the accidents\n" +
+          "that it can undo.\n\n" +
           "It deletes the stream and builds it again, so that old messages keep their sequences and times. Publishers get\n" +
           "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
           "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +

@@ -4,6 +4,7 @@ import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import type { StreamInRun } from "../../backup/repository/store-account.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
+import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -148,8 +149,8 @@ function printBackupWarnings({ clockWarning, archiveWarning, repack }: Repositor
 
 function printLoadFailureHint(results: readonly (StreamInRun | BackupPlan["results"][number])[]): void {
   const errors = results.flatMap((result) => (result.status === "failed" ? result.error : []));
-  const hint = errors.find(({ code }) => code === "STREAM_NOT_LOADED")?.hint;
-  if (hint) printText(`        ${suggest(hint)}\n`);
+  const locations = errors.filter(({ code }) => code === "STREAM_NOT_LOADED").map(({ context }) => context);
+  if (locations.length > 0) printText(`        ${suggest(loadFailureHint(locations))}\n`);
 }
 
 /** `withHints`: each hint is printed once, after all failures. */

@@ -1,9 +1,10 @@
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
-import { type ExitCode, RelightError } from "../../errors.ts";
+import type { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
+import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { type Accident, accidentText, isLaterLimit } from "../../restore/choose/accident.ts";
+import { type Accident, accidentText, isLaterLimit, locateFiles } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import { type ConsumerAccident, consumerAccidentText } from "../../restore/choose/consumer-accident.ts";
 import { lossReportOf } from "../../restore/job/restore-result.ts";
@@ -34,6 +35,8 @@ export interface ListedAccidents {
   /** `name`: what a command has to call the stream. */
   readonly consumers: readonly { readonly name: string; readonly accident: ConsumerAccident }[];
   readonly failedAccounts: readonly FailedAccount[];
+  /** The streams that do not respond. */
+  readonly unchecked: readonly string[];
   readonly exitCode: ExitCode;
 }
 
@@ -91,7 +94,7 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
   },
   remarks: (result) => {
     for (const { account, error } of result.kind === "listed" ? result.failedAccounts : [])
-      printMessage(`relight: ${account} was not looked at: ${error.message}\n`);
+      printMessage(`relight: ${account} was not looked at: ${error.context.reason ?? error.message}\n`);
   },
 };
 
@@ -120,8 +123,11 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
     printText(`  ${line}\n`);
 }
 
-function printListed({ streams: listed, consumers }: ListedAccidents): void {
-  if (listed.length + consumers.length === 0) printText("No stream has lost anything that a backup has.\n");
+function printListed({ streams: listed, consumers, failedAccounts, unchecked }: ListedAccidents): void {
+  const isComplete = failedAccounts.length + unchecked.length === 0;
+  if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
+  else if (listed.length + consumers.length === 0) printText("No stream has lost anything that a backup has.\n");
+  if (unchecked.length > 0) printText(`Not checked (no response): ${shortNameList(unchecked)}\n`);
   const { notLoaded = [], streams = [] } = Object.groupBy(listed, ({ accidents }) =>
     accidents[0]?.kind === "failed-to-load" ? "notLoaded" : "streams",
   );
@@ -143,8 +149,8 @@ function printListed({ streams: listed, consumers }: ListedAccidents): void {
 function printNotLoaded(streams: readonly StreamAccidents[]): void {
   if (streams.length === 0) return;
   const names = shortNameList(streams.map(({ name }) => name));
-  const { message, hint } = new RelightError("STREAM_NOT_LOADED", `Failed to load (not deleted): ${names}`);
-  printText(`${message}\n  ${hint}\n`);
+  const hint = loadFailureHint(streams.flatMap(({ accidents }) => accidents.slice(0, 1).map(locateFiles)));
+  printText(`Failed to load (not deleted): ${names}\n  ${hint}\n`);
 }
 
 /** The newest accidents come first, and a consumer that skips messages before them. */

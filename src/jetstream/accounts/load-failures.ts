@@ -1,9 +1,11 @@
 import type { Msg } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { loadFailureHint, type StreamLocation } from "../../hints/load-failure-hint.ts";
 import type { Context } from "../../system/context.ts";
 import { connectedAs } from "../connected-as.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Session } from "../session.ts";
+import { findStreamServer, parseApiDomain } from "../stream-server.ts";
 import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";
 import { accountSeenBySystem } from "./system-witness.ts";
 
@@ -16,6 +18,8 @@ export interface LoadFailures {
   readonly streams: ReadonlySet<string>;
   /** False if other streams may have failed to load too, for example because there is no system account. */
   readonly isComplete: boolean;
+  /** The server and the account that were checked. */
+  readonly location?: StreamLocation | undefined;
   /** Set if a system account is configured, but the health check failed. */
   readonly error?: RelightError | undefined;
 }
@@ -27,8 +31,6 @@ export interface HealthReport {
   readonly errors?: readonly { readonly error?: string }[] | null;
 }
 
-const domainPrefix = /^\$JS\.([^.]+)\.API$/;
-
 /** Asks the health check which of these missing streams failed to load. Throws CANCELLED. */
 export async function findLoadFailures(
   context: Context,
@@ -36,7 +38,7 @@ export async function findLoadFailures(
   names: readonly string[],
 ): Promise<LoadFailures> {
   // An imported API has the streams of another account, whose name is unknown.
-  const isImportedApi = api.prefix !== "$JS.API" && !domainPrefix.test(api.prefix);
+  const isImportedApi = api.prefix !== "$JS.API" && parseApiDomain(api.prefix) === undefined;
   if (names.length === 0 || !borrowSystem || isImportedApi)
     return { streams: new Set(), isComplete: names.length === 0 };
   try {
@@ -50,7 +52,8 @@ export async function findLoadFailures(
     const account = (await connectedAs(api)).account ?? (await accountSeenBySystem(link, api.connection));
     if (account === undefined) throw new RelightError("API_ERROR", "the server does not report the user's account");
     const stream = names.length === 1 ? names[0] : undefined;
-    return parseLoadFailures(await requestHealth(link, api, { details: true, account, stream }), account, names);
+    const { server, report } = await requestHealth(link, api, { details: true, account, stream });
+    return { ...parseLoadFailures(report, account, names), location: { server, account } };
   } catch (error) {
     if (!isRelightError(error) || error.code === "CANCELLED") throw error;
     return { streams: new Set(), isComplete: false, error };
@@ -75,24 +78,40 @@ export function parseLoadFailures(report: HealthReport, account: string, names: 
   return { streams: new Set(names.filter(hasFailed)), isComplete: report.error === undefined };
 }
 
-export function failedToLoad(stream: string): RelightError {
+export function failedToLoad({ server, account, stream }: StreamLocation & { readonly stream: string }): RelightError {
   const message = `stream "${stream}" failed to load; its files are still on the server's disk`;
-  return new RelightError("STREAM_NOT_LOADED", message, { context: { stream } });
+  const context = { stream, account, server };
+  return new RelightError("STREAM_NOT_LOADED", message, { context, hint: loadFailureHint([context]) });
 }
 
 /** Asks the server that has the session's streams. In another domain, that is not the one that it is connected to. */
-async function requestHealth(link: SystemLink, api: JetStreamApi, request: object): Promise<HealthReport> {
-  const { info } = api.connection;
-  const connectedDomain: string | undefined = Reflect.get(info ?? {}, "domain");
-  const domain = domainPrefix.exec(api.prefix)?.[1] ?? connectedDomain;
-  if (info?.jetstream && domain === connectedDomain) return await askOne(link, info.server_id, "HEALTHZ", request);
+async function requestHealth(
+  link: SystemLink,
+  api: JetStreamApi,
+  request: object,
+): Promise<{ readonly server: string | undefined; readonly report: HealthReport }> {
+  const connected = findStreamServer(api);
+  if (connected) {
+    const report = await askOne<HealthReport>(link, connected.id, "HEALTHZ", request).catch((error: unknown) => {
+      const hasNoResponders = isRelightError(error, "TIMEOUT") && error.context.subject === undefined;
+      throw hasNoResponders ? unreachableServer() : error;
+    });
+    return { server: connected.name, report };
+  }
 
-  type Answer = { readonly server?: { readonly jetstream?: boolean; readonly domain?: string }; data?: HealthReport };
-  const findReport = (replies: readonly Msg[]): HealthReport | undefined =>
-    replies.map(answerIn<Answer>).find(({ server }) => server?.jetstream && server.domain === domain)?.data;
-  const waitMs = (replies: readonly Msg[]): number => (findReport(replies) ? 0 : link.timeoutMs);
+  const domain: string | undefined = parseApiDomain(api.prefix) ?? Reflect.get(api.connection.info ?? {}, "domain");
+  interface Answer {
+    readonly server?: { readonly name?: string; readonly jetstream?: boolean; readonly domain?: string };
+    readonly data?: HealthReport;
+  }
+  const findAnswer = (replies: readonly Msg[]): Answer | undefined =>
+    replies.map(answerIn<Answer>).find(({ server }) => server?.jetstream && server.domain === domain);
+  const waitMs = (replies: readonly Msg[]): number => (findAnswer(replies)?.data ? 0 : link.timeoutMs);
   const body = JSON.stringify({ ...request, domain });
-  const report = findReport(await gather(link, "$SYS.REQ.SERVER.PING.HEALTHZ", waitMs, body));
-  if (report) return report;
-  throw new RelightError("SITE_INCOMPLETE", "the stream's server does not answer the system account");
+  const answer = findAnswer(await gather(link, "$SYS.REQ.SERVER.PING.HEALTHZ", waitMs, body));
+  if (!answer?.data) throw unreachableServer();
+  return { server: answer.server?.name, report: answer.data };
 }
+
+const unreachableServer = (): RelightError =>
+  new RelightError("SITE_INCOMPLETE", "the system account cannot reach the stream's server");

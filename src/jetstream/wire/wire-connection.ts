@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { noResponders } from "../api-error.ts";
 import { refusedSubject, subscriptionError } from "../permission-denied.ts";
 import { BulkSubscriptions } from "./bulk-subscriptions.ts";
 import { Heartbeat } from "./heartbeat.ts";
@@ -213,7 +214,7 @@ export class WireConnection implements Wire {
       callback: (error, message) => {
         if (error) answer.reject(subscriptionError("API_ERROR", error));
         else if (message.headers?.code === 503 && message.data.length === 0) {
-          answer.reject(new RelightError("JETSTREAM_UNAVAILABLE", `nobody answers ${subject}`, { context }));
+          answer.reject(noResponders(subject));
         } else answer.resolve({ data: new Uint8Array(message.data) });
       },
     });

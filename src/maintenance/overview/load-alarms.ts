@@ -1,4 +1,5 @@
-import { RelightError } from "../../errors.ts";
+import { loadFailureHint } from "../../hints/load-failure-hint.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
@@ -17,7 +18,7 @@ export function loadAlarms(facts: RepositoryFacts, { streams }: RepositoryOvervi
     const safeUntil = covered.get(key)?.safeUntil;
     if (!isNotLoaded || safeUntil === undefined || safeUntil > at) continue;
     const text = `${key} failed to load; its files are still on the server's disk`;
-    const { hint } = new RelightError("STREAM_NOT_LOADED", text);
+    const hint = loadFailureHint([{ account: splitIdentity(account).account, stream }]);
     alarms.set(key, { id: idPrefix + key, kind: "stream-not-backed-up", account, stream, text, hint, until: null });
   }
   return [...alarms.values()];

@@ -76,6 +76,8 @@ export interface Snapshot {
   readonly site?: readonly string[] | undefined;
   /** The ids of the server processes that the run was connected to. */
   readonly serverIds?: readonly string[] | undefined;
+  /** By account, the id of the standalone server process that had its streams, if the run was connected to it. */
+  readonly streamServers?: Readonly<Record<string, string>> | undefined;
   /** The Raft groups of a few streams, by "ACCOUNT/STREAM". They tell a cluster from its restored copy. */
   readonly raftGroups?: Readonly<Record<string, string>> | undefined;
   /** The accounts in which every stream has an entry, as far as it is in the shard. "*": all accounts of the site. */

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { loadFailureWarning } from "../../backup/loss/possible-load-failures.ts";
+import type { StreamLocation } from "../../hints/load-failure-hint.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -32,8 +34,10 @@ export interface Accident {
   readonly isPartlyRestored?: true | undefined;
   /** Workers may have finished the jobs. Nothing tells, because a consumer was deleted or created again. */
   readonly isUnclear?: true | undefined;
-  /** The stream disappeared across a server restart, and no health check has confirmed that it was deleted. */
+  /** The stream's server may have restarted, and no health check has confirmed that the stream was deleted. */
   readonly mayHaveFailedToLoad?: true | undefined;
+  /** With `failed-to-load`: the server that has the files. */
+  readonly server?: string | undefined;
 }
 
 /** The words that users and the JSON of an undo have for a loss. */
@@ -55,6 +59,11 @@ export interface FoundAccident extends Accident {
 /** Open losses are undone first, also if a limit was lowered after them. `all`: those of the stream. Pure. */
 export const isLaterLimit = ({ lowered, backup }: Accident, [first]: readonly Accident[]): boolean =>
   lowered !== undefined && backup > (first?.backup ?? backup);
+
+/** Where the files of a stream that failed to load are. Pure. */
+export function locateFiles({ server, account, stream }: Accident): StreamLocation & { readonly stream: string } {
+  return { server, account: splitIdentity(account).account, stream };
+}
 
 /** The accident without what only its undo needs. Pure. */
 export const toldAccident = ({ states: _states, limits: _limits, ...told }: FoundAccident): Accident => told;

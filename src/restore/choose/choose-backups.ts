@@ -19,6 +19,7 @@ import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
+import { findLed } from "../swap/find-led.ts";
 import { type Accident, inTimeOrder, isBetweenBackups, isLaterLimit, toldAccident } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
@@ -146,7 +147,8 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
   const bucket = { to, keys };
   if (to) {
     const states = await withLeftByRepair(repository, session, plain.states);
-    return { ...plain, states, choices: { bucket, evenIfConsumed: true, endsLoss: false } };
+    const accidents = await findPossibleLoadFailure(repository, session, (plain.states[0] as StreamState).entry);
+    return { ...plain, states, accidents, choices: { bucket, evenIfConsumed: true, endsLoss: false } };
   }
   const newest = plain.states[0] as StreamState;
   const finder = await Accidents.open(repository, session);
@@ -171,6 +173,18 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
       limits: last?.limits,
     },
   };
+}
+
+/** An undo to a time needs no accident, but it would also overwrite the files of a stream that failed to load. */
+async function findPossibleLoadFailure(
+  repository: Repository,
+  session: Session,
+  entry: StreamEntry,
+): Promise<readonly Accident[]> {
+  if (await findLed(session, entry.stream)) return [];
+  const last = (await newestEntries(repository)).get(keyOf(entry)) ?? entry;
+  const found = await (await Accidents.open(repository, session)).of(last);
+  return found.filter(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad).map(toldAccident);
 }
 
 /** A merge of one moment also finishes a killed merge. Only that one may have saved the messages of a deleted stream. */

@@ -9,7 +9,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
 import type { ConsumerUndo } from "../plan/choices.ts";
-import { accidentText } from "./accident.ts";
+import { accidentText, locateFiles } from "./accident.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { Accidents } from "./find-accidents.ts";
 import { consumerAt, withFollowedPosition } from "./former-positions.ts";
@@ -35,7 +35,7 @@ export async function chooseConsumer(
   if (loss?.kind === "unfinished") return { undo: { name, former: [] } };
   const stream = session.api.account === undefined ? last.stream : keyOf(last);
   const former = all.filter((one) => one.name === name);
-  if (loss?.kind === "failed-to-load") throw failedToLoad(last.stream);
+  if (loss?.kind === "failed-to-load") throw failedToLoad(locateFiles(loss));
   if (loss && (loss.kind === "deleted" || (!at && former.length === 0))) {
     throw new RelightError("RESTORE_REFUSED", accidentText(loss), {
       context: { stream: last.stream },

@@ -4,6 +4,7 @@ import { findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
+import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
@@ -80,6 +81,8 @@ export class Accidents {
   async all(isMeant: (stream: string) => boolean = () => true): Promise<{
     readonly streams: readonly FoundAccident[];
     readonly consumers: readonly ConsumerAccident[];
+    /** The streams that do not respond, and so could not be checked. */
+    readonly unchecked: readonly string[];
   }> {
     const { api } = this.#search.session;
     const [account, entries, { streams, missing }] = await Promise.all([
@@ -109,7 +112,11 @@ export class Accidents {
       all.flatMap(({ streams }) => streams),
       absent,
     );
-    return { streams: accidents, consumers: all.flatMap(({ consumers }) => consumers) };
+    return {
+      streams: accidents,
+      consumers: all.flatMap(({ consumers }) => consumers),
+      unchecked: missing.filter(isMeant),
+    };
   }
 
   /**
@@ -204,16 +211,23 @@ export class Accidents {
     absent: readonly StreamEntry[],
   ): Promise<readonly FoundAccident[]> {
     const { repository, session } = this.#search;
-    const { streams: failed, isComplete } = await findLoadFailures(
+    const {
+      streams: failed,
+      location,
+      isComplete,
+    } = await findLoadFailures(
       {},
       session,
       absent.map(({ stream }) => stream),
     );
-    const doubtful = await possibleLoadFailures(repository, isComplete ? [] : absent, session.api.connection.info);
+    const server = findStreamServer(session.api);
+    // A stream that was restored after its recorded loss has disappeared again, at an unknown time.
+    const unexplained = absent.map((last) => (this.wasRestoredAfter(last) ? { ...last, vanishedAt: null } : last));
+    const doubtful = await possibleLoadFailures(repository, isComplete ? [] : unexplained, () => server);
     return accidents.map((found, index) => {
       const isLatest = accidents[index - 1]?.stream !== found.stream;
       if (!isLatest || found.kind !== "deleted") return found;
-      if (failed.has(found.stream)) return { ...found, kind: "failed-to-load" };
+      if (failed.has(found.stream)) return { ...found, kind: "failed-to-load", server: location?.server };
       return doubtful.has(keyOf(found)) ? { ...found, mayHaveFailedToLoad: true } : found;
     });
   }

@@ -1,6 +1,7 @@
 import type { RelightError } from "../../errors.ts";
 import { failedToLoad, findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { findStreamServer } from "../../jetstream/stream-server.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { EventContext } from "../../system/context.ts";
 import type { Ground, RestoreJob } from "../job/restore-job.ts";
@@ -27,17 +28,16 @@ export async function findCreationRefusals(
   session: Session,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, RelightError>> {
-  const { streams, error } = await findLoadFailures(context, session, names);
-  if (!error) return new Map([...streams].map((stream) => [stream, failedToLoad(stream)]));
+  const { streams, location, error } = await findLoadFailures(context, session, names);
+  if (!error) return new Map([...streams].map((stream) => [stream, failedToLoad({ ...location, stream })]));
   // A slow server may still name the stream, and a retry is cheap. A system user that cannot log in or ask is like
   // none at all, and must not block a recovery. Nor must a cluster, which creates its assigned streams again itself.
-  const { cluster, server_name: serverName } = session.api.connection.info ?? {};
-  // A standalone leaf node reports its own name as its cluster.
-  const isStandalone = !cluster || cluster === serverName;
+  const server = findStreamServer(session.api);
+  if (server?.isClustered) return new Map();
   const isUnanswered = error.code === "TIMEOUT" && error.context.subject !== undefined;
-  if (isStandalone && isUnanswered) return new Map(names.map((name) => [name, error]));
-  const text = `Cannot check for streams that failed to load: ${error.message}`;
-  if (isStandalone) context.onEvent?.({ kind: "notice", stream: names[0] ?? "", text });
+  if (server && isUnanswered) return new Map(names.map((name) => [name, error]));
+  const text = `Cannot check for streams that failed to load: ${error.message}. A restore overwrites the files of such a stream.`;
+  context.onEvent?.({ kind: "notice", stream: names[0] ?? "", text });
   return new Map();
 }
 

@@ -1,5 +1,5 @@
 import { asRelightError } from "../../errors.ts";
-import { askLoadFailures, failedToLoad } from "../../jetstream/accounts/load-failures.ts";
+import { askLoadFailures, failedToLoad, type LoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -103,7 +103,7 @@ export async function planStreams(
   for (const one of shared.ordered.toSorted((a, b) => Number(run.isDeleted(a)) - Number(run.isDeleted(b)))) {
     try {
       if (one.unreadable) throw one.unreadable;
-      if (notLoaded.has(one.stream)) throw failedToLoad(one.stream);
+      if (notLoaded?.streams.has(one.stream)) throw failedToLoad({ ...notLoaded.location, stream: one.stream });
       const isThere = run.live.get(identity)?.includes(one.stream);
       const anew = run.choices.ifExists === "merge" || run.isMerging(one) ? "merge" : isThere ? "back" : "create";
       const decision: Decision = session
@@ -122,12 +122,16 @@ export async function planStreams(
 }
 
 /** Only for the plan, which opens no session in an account without streams. The engine checks again before it writes. */
-async function findNotLoaded(run: SiteRun, identity: string, names: readonly string[]): Promise<ReadonlySet<string>> {
+async function findNotLoaded(
+  run: SiteRun,
+  identity: string,
+  names: readonly string[],
+): Promise<LoadFailures | undefined> {
   const standalone = run.hostsOf(identity).find(({ isClustered }) => !isClustered);
+  if (!standalone) return undefined;
   const { account } = splitIdentity(identity);
-  const failures =
-    standalone && (await askLoadFailures(run.link, standalone.id, account, names).catch(unlessCancelled));
-  return failures?.streams ?? new Set();
+  const failures = await askLoadFailures(run.link, standalone.id, account, names).catch(unlessCancelled);
+  return failures && { ...failures, location: { server: standalone.name, account } };
 }
 
 async function planStream(

@@ -1,0 +1,36 @@
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { findStreamServer, type StreamServer, serverOfDomain } from "../../jetstream/stream-server.ts";
+import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import type { AccountsOfRun, NamedSession } from "./named-accounts.ts";
+
+/** Tracks which server process had each account's streams during a run. Accounts can be on different servers. */
+export class AccountServers {
+  readonly #connection: AccountsOfRun["connection"];
+  readonly #servers = new Map<string, StreamServer | undefined>();
+
+  /** `connection` is used for the accounts that the run cannot log in to. */
+  constructor(connection: AccountsOfRun["connection"]) {
+    this.#connection = connection;
+  }
+
+  /** Runs the work of an account. If a standalone server restarts meanwhile, the account's server is unknown. */
+  async track<Result>({ account, session }: NamedSession, work: () => Promise<Result>): Promise<Result> {
+    const before = findStreamServer(session.api);
+    this.#servers.set(account, undefined);
+    const result = await work();
+    if (before?.isClustered || before?.id === findStreamServer(session.api)?.id) this.#servers.set(account, before);
+    return result;
+  }
+
+  readonly find = (account: string): StreamServer | undefined => {
+    if (this.#servers.has(account)) return this.#servers.get(account);
+    return serverOfDomain(this.#connection?.info, splitIdentity(account).domain ?? undefined);
+  };
+
+  get standaloneIds(): Snapshot["streamServers"] {
+    const ids = [...this.#servers].flatMap(([account, server]) =>
+      server && !server.isClustered ? [[account, server.id] as const] : [],
+    );
+    return Object.fromEntries(ids);
+  }
+}
