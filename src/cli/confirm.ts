@@ -42,11 +42,6 @@ export function confirmUpdate(yes: boolean, signal: AbortSignal): NonNullable<Up
 /** Asks before a merge blocks the publishers of live streams. Throws USAGE without a terminal. */
 export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortSignal): Promise<boolean> {
   if (plans.every(({ merge }) => merge?.found === "missing")) return true;
-  return await confirmPlan(signal);
-}
-
-/** Asks whether to carry out the plan that was printed. Throws USAGE without a terminal. */
-export async function confirmPlan(signal: AbortSignal): Promise<boolean> {
   if (process.stdin.isTTY) return await confirm([], signal);
   throw new RelightError("USAGE", "this command asks first, and there is no terminal; nothing was changed", {
     hint: `Run it again with ${Flag.yes}.`,

@@ -20,7 +20,7 @@ const urlOf = (port: number | undefined): string => `nats://app:app@127.0.0.1:${
 const warning = /may only have failed to load/;
 
 describe("a stream that failed to load on a leaf node without the system account", () => {
-  it("gets a warning that outlasts backups, and is not overwritten without confirmation", () =>
+  it("gets a warning that outlasts backups", () =>
     inTemporaryDirectory(async (home) => {
       const [leafPort] = await freePorts(1);
       const start = (domain: string, leafnodes: string): Promise<LocalServer> =>
@@ -70,18 +70,21 @@ describe("a stream that failed to load on a leaf node without the system account
       await leaf.launch();
       await eventually(() => requestLeaf("INFO"));
 
-      assert.match(await relight(2, "undo", "ORDERS", ...throughHub), warning);
+      assert.match(await relight(0, "undo", "--dry-run", "ORDERS", ...throughHub), warning);
       assert.match(await relight(16, ...backup), warning);
-      assert.match(await relight(2, "undo", "ORDERS", ...throughHub), warning);
-      assert.match(await relight(2, "undo", "ORDERS", "--at", new Date().toISOString(), ...direct), warning);
-      const plan = await relight(2, "undo", "ORDERS", ...direct, ...system);
+      assert.match(await relight(0, "undo", "--dry-run", "ORDERS", ...throughHub), warning);
+      assert.match(
+        await relight(0, "undo", "--dry-run", "ORDERS", "--at", new Date().toISOString(), ...direct),
+        warning,
+      );
+      const plan = await relight(0, "undo", "--dry-run", "ORDERS", ...direct, ...system);
       assert.match(plan, warning);
       assert.match(plan, /the system account cannot reach the stream's server/);
       assert.match(await relight(0, "undo", "OTHER", ...direct), /OTHER was deleted/);
 
       await using atLeaf = await openTestSession(urlOf(leaf.port));
       assert.equal(await atLeaf.api.findStream("ORDERS"), undefined);
-      await relight(0, "undo", "ORDERS", "--yes", ...direct);
+      assert.match(await relight(0, "undo", "ORDERS", ...direct), warning, "a script needs no --yes");
       assert.equal((await atLeaf.api.streamInfo("ORDERS")).state.messages, 1);
       assert.equal((await atHub.api.streamInfo("ORDERS")).state.messages, 0);
 
@@ -89,6 +92,6 @@ describe("a stream that failed to load on a leaf node without the system account
       await leaf.terminate("SIGTERM");
       await writeFile(join(leaf.storeDirectory, "jetstream/APP/streams/OTHER/meta.inf"), "");
       await leaf.launch();
-      assert.match(await relight(2, "undo", "OTHER", ...direct), warning);
+      assert.match(await relight(0, "undo", "--dry-run", "OTHER", ...direct), warning);
     }));
 });
