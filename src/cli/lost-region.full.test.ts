@@ -95,6 +95,7 @@ for (const [version, quorum, regions] of [
     };
     await paste(0, "relight init --no-encryption");
     await eventually(() => paste(0, "relight backup"), 1_000);
+    await createStream(await open(west[0], "app"), "UNSAVED", { num_replicas: west.length }, "lost");
     await eventually(() => paste(0, "relight cluster status --once"), 1_000);
 
     await Promise.all(west.map((server) => server.terminate("SIGKILL")));
@@ -102,7 +103,10 @@ for (const [version, quorum, regions] of [
       const status = await paste(3, "relight cluster status");
       return /relight cluster apply --gone .*--cluster east.*/.exec(status)?.[0] ?? assert.fail(status);
     });
-    await paste(0, command);
+    assert.doesNotMatch(await paste(0, command), /Nothing that Relight knows of/);
+    await paste(0, "relight cluster status");
+    await createStream(app, "UNSAVED", {}, "again");
+    assert.equal(await describeStream(app, "UNSAVED"), "east R1 1 again");
 
     assert.equal(await describeStream(bank, "ORDERS"), "east R2 1 bank");
     assert.equal(await describeStream(app, "PLACED"), "east R1 1 placed");

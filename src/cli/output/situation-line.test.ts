@@ -70,6 +70,23 @@ describe("the situation in one line", () => {
     );
   });
 
+  it("names the streams without a replica while the plan only rescues the meta group", () => {
+    const servers = ["n1", "n2", "!n3", "!n4"];
+    const words = { gone: ["n3", "n4"], released: ["APP/ONE"] };
+    assert.match(
+      lineOf({ ...lost, servers, words, streams: [unanswered("ONE")] }) ?? "",
+      /give the meta group a leader\. No running server has a replica of APP\/ONE\.$/,
+    );
+  });
+
+  it("names a released stream that is deleted after the removal of its server", () => {
+    const removed = { ...lost, servers: ["n1", "n2"], streams: [unanswered("ONE")], words: { released: ["APP/ONE"] } };
+    assert.match(
+      lineOf({ ...removed, ledger: rememberingServer("n3", 90_000, 60_000) }) ?? "",
+      /would delete 1 lost stream\. Lost for good, as released: APP\/ONE\.$/,
+    );
+  });
+
   it("is empty when nothing may be done", () => {
     const blind = { unseen: "no-system-credential" } as const;
     assert.equal(

@@ -2,6 +2,7 @@ import { workText } from "../../cluster/advice/work-text.ts";
 import { type ClusterStatus, clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
 import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { bareView, type View } from "../../cluster/plan/view.ts";
 import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { findStream, type Ledger, streamKey } from "../../cluster/state/ledger.ts";
 import { countText, nameList, readableTimes, shortNameList } from "../../text/text.ts";
@@ -32,7 +33,8 @@ export function situationLine({
   const problem = problemText(status, clusterState);
   const lack = missing.length > 0 ? `Messages of ${shortNameList(missing, 3)} are missing` : null;
   if (plan.steps.length === 0) return readableTimes(`${problem ?? lack ?? healthyText(status)}.`);
-  const parts = [problem, actionText(plan, applied), lossText(plan, status, ledger)];
+  const view = bareView(clusterState, plan.plannedAt, ledger);
+  const parts = [problem, actionText(plan, applied), lossText(plan, view, missing)];
   return readableTimes(parts.flatMap((part) => (part === null ? [] : [`${part}.`])).join(" "));
 }
 
@@ -88,7 +90,17 @@ function actionText(plan: ClusterPlan, applied: boolean): string {
 /** Blockers of steps that would lose the last copy of something. */
 const uncovered = /^(?:r1-uncovered|last-copy|no-copy|survivors?-.*)$/;
 
-function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, ledger: Ledger | undefined): string {
+/** Keys of the streams whose running replicas hold less than the ledger remembers. */
+function incompleteStreams({ regressions, streams }: View): readonly string[] {
+  const regressed = regressions.filter(({ kind, certain }) => certain && kind !== "consumer-reset");
+  const behind = streams.filter(({ kind, replicas: [furthest], remembered }) => {
+    return kind === "below-quorum" && (furthest?.state.lastSeq ?? 0) < (remembered?.counters?.lastSeq ?? 0);
+  });
+  return [...regressed.map(({ account, stream }) => streamKey(account, stream)), ...behind.map(({ key }) => key)];
+}
+
+function lossText({ steps, outlook }: ClusterPlan, view: View, missing: readonly string[]): string {
+  const { ledger } = view.request;
   const keyOf = ({ target }: PlanStep): string => streamKey(target.account ?? "", target.stream ?? "");
   const restores = steps.filter(({ kind }) => kind === "restore");
   const undecided = steps.filter(({ id, target, blockers }) => {
@@ -97,14 +109,20 @@ function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, l
   const restored = new Set(restores.map(keyOf));
   const open = new Set(undecided.map(keyOf).filter((key) => !restored.has(key)));
   const decided = new Set([...restored, ...open]);
-  // The operator has released what is gone and neither restored nor undecided.
-  const released = streams
-    .filter(({ state }) => state === "gone" && outlook === "act")
-    .map(({ account, stream }) => streamKey(account, stream))
-    .filter((key) => !decided.has(key));
+  const givenUp = steps.filter(({ blockers }) => blockers.length === 0).flatMap(({ givesUp }) => givesUp);
+  const withoutBackup = givenUp.flatMap(({ account, stream, backup }) => (backup ? [] : streamKey(account, stream)));
+  const released = [...new Set(withoutBackup)].filter((key) => !decided.has(key));
+  // A plan can end before it deals with a stream, as one that first has to give the meta group a leader.
+  const isUnplanned = (key: string): boolean => !decided.has(key) && !released.includes(key);
+  const unavailable = view.streams
+    .filter(({ kind, key }) => (kind === "lost" || kind === "unplaced") && isUnplanned(key))
+    .map(({ key }) => key);
+  const incomplete = [...new Set([...missing, ...incompleteStreams(view)])].filter(
+    (key) => isUnplanned(key) && !unavailable.includes(key),
+  );
   const lacking = restores.filter((step) => {
     const { account, stream } = step.target;
-    const held = ledger && findStream(ledger, account ?? "", stream ?? "")?.counters?.lastSeq;
+    const held = findStream(ledger, account ?? "", stream ?? "")?.counters?.lastSeq;
     return held !== undefined && held > (step.arguments.lastSeq ?? held);
   });
   const losses = [
@@ -113,6 +131,10 @@ function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, l
     ...(lacking.length > 0
       ? [`Their backups lack the newest messages of ${shortNameList(lacking.map(keyOf), 3)}`]
       : []),
+    ...(unavailable.length > 0 && outlook !== "wait"
+      ? [`No running server has a replica of ${shortNameList(unavailable, 3)}`]
+      : []),
+    ...(incomplete.length > 0 && outlook !== "wait" ? [`Messages of ${shortNameList(incomplete, 3)} are missing`] : []),
   ];
   if (losses.length > 0) return losses.join(". ");
   if (outlook === "wait") return "Waiting loses no stored message";

@@ -6,7 +6,7 @@ import { serversOfKind, type View } from "../plan/view.ts";
 import { streamKey } from "../state/ledger.ts";
 import { type Advice, type AdvisedStep, type DecidedRecovery, recoveryCommand, statusCommand } from "./advice.ts";
 import { type Shortfall, shortfalls } from "./decide.ts";
-import { removalLossTexts, shortfallTexts } from "./loss-texts.ts";
+import { noReplicaTexts, removalLossTexts, shortfallTexts } from "./loss-texts.ts";
 import { workText } from "./work-text.ts";
 
 /** Further steps are shown only with `--explain`. */
@@ -33,7 +33,11 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
     cause: readableTimes(cause).replace(/\.$/, ""),
     servers: gone,
     streams: [...new Set([...missing.map(({ key }) => key), ...ofGone, ...ofSteps])],
-    losses: [...removalLossTexts(view, gone), ...shortfallTexts(view, plan.steps, accept)],
+    losses: [
+      ...removalLossTexts(view, gone),
+      ...noReplicaTexts(view, gone),
+      ...shortfallTexts(view, plan.steps, accept),
+    ],
     steps: [
       ...precautions(asked, canAct ? gone : []),
       ...(isUnsaved ? [backupsStep(recovery)] : stepsOf(recovery, { cause, willAct, isSettling })),

@@ -8,7 +8,7 @@ import { serversWithoutTheirStreams } from "../plan/plan-lost-memory.ts";
 import type { View } from "../plan/view.ts";
 import { type Advice, type AdvisedStep, recoveryCommand, statusCommand } from "./advice.ts";
 import { decide, shortfalls, withRestores } from "./decide.ts";
-import { diskLossTexts, shortfallTexts } from "./loss-texts.ts";
+import { diskLossTexts, noReplicaTexts, shortfallTexts } from "./loss-texts.ts";
 import { lostRegions } from "./lost-region.ts";
 
 /** Members of the cluster that do not answer, have JetStream off, or have forgotten their streams. Pure. */
@@ -60,7 +60,11 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
     cause: causeOf(failed),
     servers,
     streams: keysOf(affected),
-    losses: [...diskLossTexts(view, servers, { saved, unsaved, shared }), ...shortfallTexts(view, [])],
+    losses: [
+      ...diskLossTexts(view, servers, { saved, unsaved, shared }),
+      ...noReplicaTexts(view, servers),
+      ...shortfallTexts(view, []),
+    ],
     steps: [...startSteps(failed), emptyStartStep(view, failed, irreplaceable), last],
     otherwise: replacementStep(view, failed),
     work: isRestored ? `restore ${shortNameList(restored, 3)}, and keep newer messages` : null,

@@ -1,5 +1,7 @@
 import { planWithDoubts } from "../apply/plan-recovery.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { coverageOfLoss, lossBlocker } from "../plan/coverage.ts";
+import { isOrphaned } from "../plan/discard-stream.ts";
 import { findLostStreams } from "../plan/find-lost-streams.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
@@ -64,12 +66,18 @@ export function decide(view: View, given: OperatorWords): DecidedRecovery {
   const hasBackups = request.backups.length > 0;
   const withGone = viewOf({ ...request, words: given });
   const isGone = (server: string): boolean => withGone.servers.get(server)?.byWord === true;
+  const isOnGoneServer = ({ kind, group }: StreamHealth): boolean =>
+    (kind === "lost" || kind === "unplaced") && (group ?? given.gone).some(isGone);
   const lacking = withGone.streams
-    .filter(({ kind, group }) => (kind === "lost" || kind === "unplaced") && (group ?? given.gone).some(isGone))
+    .filter((stream) => isOnGoneServer(stream) || (stream.kind === "lost" && isOrphaned(withGone, stream)))
     .filter(({ account, name }) => hasBackups && lossBlocker(withGone, account, name) !== null)
     .map(({ key }) => key);
   const relocation = given.cluster === undefined ? suggestRelocation(withGone) : {};
-  const words = withRestores(view, { ...given, ...relocation, released: [...given.released, ...lacking] }, []);
+  const words = withRestores(
+    view,
+    { ...given, ...relocation, released: [...new Set([...given.released, ...lacking])] },
+    [],
+  );
   const accept = hasBackups ? beyondRepair(viewOf({ ...request, words })) : [];
   if (accept.length === 0) return { words, accept, plan: planWithDoubts({ ...request, words }) };
   const accepted = accept.reduce((ledger, key) => acceptStream(ledger, key, request.now), request.ledger);

@@ -3,6 +3,7 @@ import { heldAfter } from "../apply/recovery-losses.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { coverageOf } from "../plan/coverage.ts";
+import { findLostStreams } from "../plan/find-lost-streams.ts";
 import type { View } from "../plan/view.ts";
 import { shortfalls } from "./decide.ts";
 
@@ -80,6 +81,25 @@ export function removalLossTexts(view: View, servers: readonly string[]): readon
     return coverageOf(view, account, name).isOwn ? "saved" : "unsaved";
   });
   return diskLossTexts(view, servers, { saved: [], unsaved: [], shared: [], ...groups });
+}
+
+/**
+ * The streams without a replica that the other texts leave out, because their servers are removed already. `servers`
+ * are those whose streams have a text of their own. Pure.
+ */
+export function noReplicaTexts(view: View, servers: readonly string[]): readonly string[] {
+  const reported = new Set(shortfalls(view).map(({ key }) => key));
+  const isOnServers = ({ group }: StreamHealth): boolean => (group ?? servers).some((name) => servers.includes(name));
+  const streams = findLostStreams(view)
+    .flatMap(({ health }) => health ?? [])
+    .filter((stream) => stream.leader === null && !reported.has(stream.key) && !isOnServers(stream));
+  const { saved = [], unsaved = [] } = Object.groupBy(streams, ({ account, name }) =>
+    coverageOf(view, account, name).isOwn ? "saved" : "unsaved",
+  );
+  const texts: string[] = [];
+  if (saved.length > 0) texts.push(`No replica of ${namesOf(saved)} is left, so ${afterBackupText(view, saved)}.`);
+  if (unsaved.length > 0) texts.push(`No replica of ${namesOf(unsaved)} is left, and Relight has found no backup.`);
+  return texts;
 }
 
 /** A loss that is accepted gets no report afterwards, so more of those are told in full. */

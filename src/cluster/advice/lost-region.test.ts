@@ -67,6 +67,22 @@ describe("the advice for a lost region", () => {
     assert.match(alternativeCommand(alsoLostInSouth), /--cluster south/);
   });
 
+  it("CP-138: names the streams of removed servers, and the command that deletes one without a backup", () => {
+    const advice = advise(
+      sketchRequest({
+        ...westLost(null),
+        servers: ["n1", "n2", "n3"],
+        streams: [unanswered("AUDIT"), unanswered("FRESH")],
+        memory: [remembered("AUDIT", ["w1"]), remembered("FRESH", ["w1"])],
+        ledger: rememberingServer("w1", 90_000, 60_000, { cluster: "west" }),
+      }),
+    );
+    assert.match(advice?.losses[0] ?? "", /^No replica of APP\/AUDIT is left, so what came after the backup/);
+    assert.equal(advice?.losses[1], "No replica of APP/FRESH is left, and Relight has found no backup.");
+    const commands = advice?.steps.flatMap(({ command }) => (command ? commandText(command) : []));
+    assert.deepEqual(commands, ["relight cluster apply --allow-loss APP/FRESH --cluster C --yes"]);
+  });
+
   it("asks for the old server names if the version has no other way to a meta leader", () => {
     const situation = { ...westLost(null), servers: ["n1", "!w1"], version: "2.12.8" };
     const { otherwise } = advise(sketchRequest(situation)) ?? {};

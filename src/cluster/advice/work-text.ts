@@ -1,10 +1,11 @@
 import { countText, nameList, shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../plan/cluster-plan.ts";
+import { isDiscard } from "../plan/discard-stream.ts";
 
 const streamsOf = (steps: readonly PlanStep[]): string => countText(steps.length, "stream");
 
 /** What the steps of a kind do. Kinds that only prepare or complete others are left out. */
-const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string>> = {
+const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string | null>> = {
   "back-up-first": (steps) => `back up ${streamsOf(steps)}`,
   salvage: (steps) => `save what can be read of ${streamsOf(steps)}`,
   "meta-rescue": () => "give the meta group a leader",
@@ -17,6 +18,10 @@ const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string>>
   move: (steps) => `move ${streamsOf(steps)}`,
   evacuate: (steps) => `empty ${shortNameList(steps.map(({ target }) => target.server ?? "a server"))}`,
   "cancel-move": (steps) => `cancel the move of ${streamsOf(steps)}`,
+  "delete-stub": (steps) => {
+    const discarded = steps.filter(isDiscard);
+    return discarded.length > 0 ? `delete ${countText(discarded.length, "lost stream")}` : null;
+  },
   restore: (steps) => {
     const merged = steps.filter((step) => step.arguments.newer !== null).length;
     const kept = merged === steps.length ? "" : ` in ${countText(merged, "stream")}`;

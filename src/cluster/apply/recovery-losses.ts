@@ -28,7 +28,8 @@ export function lossesBefore({ kind, target, givesUp, arguments: given }: PlanSt
   const noted = ({ account, stream }: Named, takenAt: string | null): LossReport => {
     const key = streamKey(account, stream);
     // The step that gave up the last replica knew best when its server was lost.
-    const earlier = view.memory.get(key)?.owed ? view.request.ledger.unreported?.[key]?.inNoBackup[0] : undefined;
+    const wasGivenUp = view.memory.get(key)?.owed != null || (kind === "delete-stub" && takenAt === null);
+    const earlier = wasGivenUp ? view.request.ledger.unreported?.[key]?.inNoBackup[0] : undefined;
     const gap = earlier?.from === takenAt ? earlier : gapOf(view, { account, stream }, takenAt);
     const unchecked = takenAt === null ? emptyReport : uncheckedReport(stream, suggested`relight status`);
     return inAccount({ ...unchecked, inNoBackup: [gap] }, account);

@@ -156,7 +156,7 @@ function leftOf(
   before: ClusterPlan,
   afterwards: ClusterPlan | null,
   { id, target }: PlanStep,
-  { backups = [], repository }: RemoveServerRequest,
+  { backups = [], repository, words }: RemoveServerRequest,
 ): readonly string[] {
   const lost = before.steps.filter(({ kind }) => kind === "delete-stub" || kind === "restore");
   const all = new Map([...lost, ...(afterwards?.steps ?? [])].map((one) => [one.id, one]));
@@ -164,7 +164,7 @@ function leftOf(
   if (steps.length === 0) return [];
   return [
     ...steps.map(({ kind, why }) => `${kind}: ${why}`),
-    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --backups ${backups} -r ${repository?.store.address} ${{ typed: repository?.store.flags ?? [] }}`}`,
+    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --allow-loss ${words.released} --backups ${backups} -r ${repository?.store.address} ${{ typed: repository?.store.flags ?? [] }}`}`,
   ];
 }
 

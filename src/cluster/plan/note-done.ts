@@ -11,6 +11,7 @@ import {
 } from "../state/ledger.ts";
 import { mergeBegan, notePendingRestores } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
+import { isDiscard } from "./discard-stream.ts";
 
 type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
 
@@ -49,8 +50,12 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
     case "scale-up":
       return key === null ? ledger : withStream(ledger, key, (one) => ({ ...one, scaledFrom: null }));
     case "delete-stub":
+      if (key === null) return ledger;
+      // The entry stays for a while, so that the same command can be run again with the stream's name.
+      if (isDiscard(step))
+        return withStream(ledger, key, (one) => ({ ...withoutBaseline(one), scaledFrom: null, goneOnRequestAt: at }));
       // From now on it is known why the stream is missing: it will be restored.
-      return key === null ? ledger : withStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
+      return withStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
     case "restore":
       return key === null
         ? ledger

@@ -7,6 +7,7 @@ import { type PendingRestore, streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
 import { isDamagedMirror } from "./damaged-mirrors.ts";
+import { discardStep } from "./discard-stream.ts";
 import { findLostStreams, isDeletedByRelight, type LostStream, mayRestoreUnattended } from "./find-lost-streams.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
 import { isMergedInPlace, mergeText } from "./merged-in-place.ts";
@@ -62,18 +63,19 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     const coverage = coverageOfLoss(view, loss);
     const target = { account, stream: name };
     const copies = view.copies.get(key) ?? [];
+    const after = [...before, ...(census === null ? [] : [census.id])];
     if (coverage.backup === null) {
       const pending = view.memory.get(key)?.owed ?? null;
-      const hint = hintWithoutBackup(loss, pending);
       // A release gives up only what no backup has, never the backup itself.
-      const blocked =
-        coverage.released && pending === null
-          ? []
-          : [ask(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] })];
-      steps.push(...blocked);
+      if (!coverage.released || pending !== null) {
+        const hint = hintWithoutBackup(loss, pending);
+        steps.push(ask(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] }));
+        continue;
+      }
+      const discard = discardStep(view, loss, coverage, after);
+      if (discard !== null) stubs.set(key, discard);
       continue;
     }
-    const after = [...before, ...(census === null ? [] : [census.id])];
     for (const copy of copies) {
       // If the copy is lost, too, a backup of its leftovers would later be taken for the whole stream.
       if (lost.has(copy.key) || !canCoordinate(view, account, copy.account)) continue;

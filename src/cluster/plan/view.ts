@@ -3,7 +3,7 @@ import { healthOfServers, type ServerHealth } from "../diagnose/server-health.ts
 import { healthOfStreams, type StreamHealth } from "../diagnose/stream-health.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { emptyLedger, type LedgerStream, streamKey } from "../state/ledger.ts";
+import { emptyLedger, type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import { localOrigins } from "../state/observed-stream.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { streamLosses } from "../state/stream-losses.ts";
@@ -91,6 +91,6 @@ function group<Value>(entries: readonly (readonly [string, Value])[]): ReadonlyM
 export const serversOfKind = (view: View, ...kinds: readonly ServerHealth["kind"][]): readonly ServerHealth[] =>
   [...view.servers.values()].filter(({ kind }) => kinds.includes(kind)).sort((a, b) => (a.name < b.name ? -1 : 1));
 
-/** The view of a cluster by itself: without a ledger, backups or any word of the operator. */
-export const bareView = (clusterState: ClusterState, now: string): View =>
-  viewOf({ clusterState, now, ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds });
+/** The view of a cluster without backups or any word of the operator, and by default without a ledger. */
+export const bareView = (clusterState: ClusterState, now: string, ledger: Ledger = emptyLedger): View =>
+  viewOf({ clusterState, now, ledger, backups: [], words: noWords, thresholds: defaultThresholds });

@@ -6,6 +6,7 @@ import { keepAtOrigins } from "../../../restore/swap/keep-at-origins.ts";
 import { takeAway } from "../../../restore/swap/take-away.ts";
 import { isReleased } from "../../plan/coverage.ts";
 import { isDamagedMirror } from "../../plan/damaged-mirrors.ts";
+import { isDiscard } from "../../plan/discard-stream.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { originsOfLost } from "../../plan/plan-losses.ts";
 import { isNamed } from "../../plan/plan-request.ts";
@@ -31,10 +32,14 @@ const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "J
 export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
   const stub = await askStub(context);
+  const willBeRestored = !isDiscard(context.step);
+  if (stub.kind === "answered" && !willBeRestored)
+    throw planOutdated(`${streamOf(context)} answers again, so it is not lost`);
   if (stub.kind === "answered" && !isReleasedAsDamaged(context) && mayHaveSomethingNew(context, stub.info))
     return await saveAndDelete(context, stub.info);
   const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
-  await keepAtOrigins(api, { name: streamOf(context), sources: livingOrigins(context).map((name) => ({ name })) });
+  if (willBeRestored)
+    await keepAtOrigins(api, { name: streamOf(context), sources: livingOrigins(context).map((name) => ({ name })) });
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
   try {
     return { evidence: [...seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
