@@ -149,7 +149,7 @@ export async function accountStreams(
     isMeant,
     silent: [
       ...missing.filter(isMeant).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
-      ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad(stream))),
+      ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad({ ...notLoaded.location, stream }))),
     ],
     present: [...present].map((stream) => ({ account, stream })),
     vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),

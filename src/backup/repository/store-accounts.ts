@@ -1,4 +1,5 @@
 import { AccountBackup, type AccountInRun, type AccountOptions } from "./account-backup.ts";
+import type { AccountServers } from "./account-servers.ts";
 import type { AccountsOfRun, NamedSession, Visited } from "./named-accounts.ts";
 import { readOrder } from "./read-order.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -9,19 +10,21 @@ import type { StoreContext } from "./store-context.ts";
  */
 export async function storeAccounts(
   shared: Omit<StoreContext, keyof NamedSession>,
-  ofRun: AccountsOfRun,
+  { ofRun, servers }: { readonly ofRun: AccountsOfRun; readonly servers: AccountServers },
   options: AccountOptions,
 ): Promise<Visited<AccountInRun>> {
   const visited = await ofRun.visit(shared.run.known, options, (named) =>
-    AccountBackup.begin({ ...shared, ...named }, options),
+    servers.track(named, () => AccountBackup.begin({ ...shared, ...named }, options)),
   );
   let isListOutdated = shared.positions.size > 0;
   for (const phase of readOrder) {
     const due = new Map(visited.done.filter((backup) => backup.has(phase)).map((backup) => [backup.account, backup]));
     if (due.size === 0) continue;
-    const failed = await ofRun.revisit([...due.keys()], async (named) => {
-      await due.get(named.account)?.store({ ...shared, ...named }, phase, isListOutdated);
-    });
+    const failed = await ofRun.revisit([...due.keys()], (named) =>
+      servers.track(named, async () => {
+        await due.get(named.account)?.store({ ...shared, ...named }, phase, isListOutdated);
+      }),
+    );
     for (const { account, error } of failed) due.get(account)?.failRemaining(error);
     isListOutdated = true;
   }
