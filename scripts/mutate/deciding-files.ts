@@ -20,6 +20,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/restore/merge/decide-merge.ts",
     "src/source/tail/decide-start.ts",
   ],
+  "counting a message as acknowledged": ["src/repository/snapshots/carried-state.ts"],
   "verifying a restore or a drill": [
     "src/restore/send/compare/compare-stream.ts",
     "src/restore/send/compare/compare-consumers.ts",

@@ -61,6 +61,8 @@ export interface BackupDescription {
   readonly warnings: readonly string[];
   /** Consumers that the backup does not have exactly where they were. */
   readonly inexact: readonly ConsumerOutcome[];
+  /** By consumer, the last stream sequence that it had received when the backup read it, if the backup records that. */
+  readonly lastDelivered?: ReadonlyMap<string, number> | undefined;
   /** Set if a start was chosen. The other fields then describe only the messages from there on. */
   readonly tail?: Tail | undefined;
   /** Set if the backup is an archive that a server may get unchanged. */

@@ -56,6 +56,7 @@ export class DirectorySource implements BackupSource {
       storedBytes: stored.archiveBytes,
       warnings: [],
       inexact: [],
+      lastDelivered: new Map(manifest?.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
       archive: { path: stored.archive, unarchived: unarchivedConsumers(manifest).map(({ name }) => name), verify },
     };
   }

@@ -5,7 +5,6 @@ import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfSequences } from "../formats/directory/archive-facts.ts";
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
-import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { Flag } from "../hints/flag.ts";
@@ -13,9 +12,12 @@ import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
+import { countUnrecordedAcks, storedState } from "../repository/snapshots/carried-state.ts";
 import { isDamage, keyOf } from "../repository/snapshots/latest-entries.ts";
 import { slicesOf } from "../repository/snapshots/segment-outline.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { StoredConsumer } from "../repository/snapshots/stream-record.ts";
+import { countText } from "../text/text.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
@@ -130,6 +132,7 @@ export class RepositorySource implements BackupSource {
       lastBefore: lastBeforeIn(reader, all),
       tail,
       warnings: restoreWarnings(this.state, reader),
+      lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
       inexact: [...consumersOfMoment(this.state, reader), ...rolledBack(reader), ...skipping(reader)],
     };
   }
@@ -137,8 +140,8 @@ export class RepositorySource implements BackupSource {
   async consumers(): Promise<readonly ArchivedConsumer[]> {
     const { record, lastSequence } = await this.#open();
     return archivedConsumers(record.consumers, Math.max(record.through, lastSequence)).map((consumer, index) => {
-      const exact = record.consumers[index]?.exactState;
-      return exact === undefined ? consumer : { ...consumer, state: decodeConsumerState(Buffer.from(exact, "base64")) };
+      const state = storedState(record.consumers[index] as StoredConsumer);
+      return state === undefined ? consumer : { ...consumer, state };
     });
   }
 
@@ -224,7 +227,13 @@ const lastOlder =
 const rolledBack = ({ record }: StreamReader): readonly ConsumerOutcome[] =>
   record.consumers
     .filter(({ exactState }) => exactState === undefined)
-    .flatMap((one) => rolledBackNotes([one]).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
+    .flatMap((one) => redeliveryNotes(one).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
+
+function redeliveryNotes(consumer: StoredConsumer): string[] {
+  if (consumer.carriedState === undefined) return rolledBackNotes([consumer]);
+  const repeated = countText(consumer.num_ack_pending + countUnrecordedAcks(consumer), "message");
+  return [`consumer "${consumer.name}" resumes from an earlier exact state, and will receive up to ${repeated} again`];
+}
 
 /** Consumers that had skipped messages, because they were ahead of the stream. A restore does not put them back. */
 const skipping = ({ record: { former = [] } }: StreamReader): readonly ConsumerOutcome[] =>

@@ -3,7 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { SeenState } from "../../repository/log/change.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Clock } from "../../system/clock.ts";
-import { readConsumers } from "../repository/read-consumers.ts";
+import { StateRefresher } from "../repository/state-refresher.ts";
 
 /** How often consumers are asked that have work, and others. */
 const activeMs = 2_000;
@@ -11,11 +11,20 @@ const quietMs = 30_000;
 /** Each stream with consumers adds this to the time between two looks at quiet ones. */
 const quietMsPerStream = 500;
 
-const essence = ({ created, config, delivered, ack_floor, num_ack_pending }: StoredConsumer): string =>
+const essence = ({
+  created,
+  config,
+  delivered,
+  ack_floor,
+  num_ack_pending,
+  exactState,
+  carriedState,
+}: StoredConsumer): string =>
   JSON.stringify([
     created,
     config,
     num_ack_pending,
+    exactState ?? carriedState,
     ...[delivered, ack_floor].flatMap(({ consumer_seq, stream_seq }) => [consumer_seq, stream_seq]),
   ]);
 
@@ -23,6 +32,7 @@ const essence = ({ created, config, delivered, ack_floor, num_ack_pending }: Sto
 export class ConsumerPositions {
   #written: readonly StoredConsumer[];
   readonly #clock: Clock;
+  readonly #refresher: StateRefresher;
   #askedAt: number;
   #isActive = true;
   #isAsking = false;
@@ -32,6 +42,7 @@ export class ConsumerPositions {
   constructor(consumers: readonly StoredConsumer[], clock: Clock) {
     this.#written = consumers;
     this.#clock = clock;
+    this.#refresher = new StateRefresher(clock);
     this.#askedAt = clock.monotonic();
   }
 
@@ -54,7 +65,7 @@ export class ConsumerPositions {
   async ask(session: Session, info: Pick<StreamInfo, "config" | "state">): Promise<void> {
     [this.#isAsking, this.#isActive, this.#askedAt] = [true, false, this.#clock.monotonic()];
     try {
-      const { consumers } = await readConsumers(session, {
+      const consumers = await this.#refresher.readConsumers(session, info, {
         stream: info.config.name,
         consumerCount: info.state.consumer_count,
         readStored: async () => this.news ?? this.#written,

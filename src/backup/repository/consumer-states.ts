@@ -8,41 +8,80 @@ import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
-import type { Context } from "../../system/context.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
+import { isWorthRefreshing, refreshIntervalMs } from "./state-budget.ts";
 
 /** A snapshot of such a stream costs no more than reading its new messages. */
 const smallBytes = 4 * 1024 * 1024;
 /** Up to this size a snapshot is worth it, if acknowledged messages would be delivered again without it. */
 const mediumBytes = 64 * 1024 * 1024;
 
+type StateContext = Context & { readonly session: Session };
+
 /**
- * Adds each consumer's unacknowledged messages. That takes a server snapshot, so it is done only for small streams.
- * Returns undefined if there is nothing to add. Consumers then resume at their acknowledgement floors.
+ * Adds each consumer's unacknowledged messages, if that is worth a server snapshot. Other consumers resume at their
+ * carried states or their acknowledgement floors. `hasMoved`: the consumers differ from those of the last backup.
  */
 export async function readConsumerStates(
-  { session, signal }: Context & { readonly session: Session },
+  context: StateContext,
   info: StreamInfo,
   consumers: readonly StoredConsumer[],
-): Promise<readonly StoredConsumer[] | undefined> {
-  const waiting = consumers.filter((one) => one.num_ack_pending > 0 && one.exactState === undefined);
-  const mostBytes = waiting.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
-  if (waiting.length === 0 || info.state.bytes > mostBytes || !snapshotHasStates(session, info)) return undefined;
+  hasMoved: boolean,
+): Promise<readonly StoredConsumer[]> {
+  const waiting = consumers.filter(lacksExactState);
+  if (waiting.length === 0 || !snapshotHasStates(context.session, info, info.cluster?.name)) return consumers;
+  if (info.state.bytes > mediumBytes) return await refreshLargeStream(context, info, consumers);
+  const maxBytes = waiting.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
+  // If nothing has moved, the last run has already tried to get the exact states.
+  if (!hasMoved || info.state.bytes > maxBytes) return consumers;
+  return await fetchExactStates(context, info.config.name, consumers);
+}
+
+/** The time of the request is stored even if the snapshot fails, so that the rate limit holds across runs. */
+async function refreshLargeStream(
+  context: StateContext,
+  info: StreamInfo,
+  consumers: readonly StoredConsumer[],
+): Promise<readonly StoredConsumer[]> {
+  const now = clockOf(context).now();
+  const isRateLimited = consumers.some(
+    ({ stateRequestedAt }) =>
+      stateRequestedAt !== undefined && Math.abs(now - Date.parse(stateRequestedAt)) < refreshIntervalMs(info),
+  );
+  if (isRateLimited || !isWorthRefreshing(info, consumers, context.session.api.serverVersion)) return consumers;
+  const stateRequestedAt = new Date(now).toISOString();
+  const refreshed = await fetchExactStates(context, info.config.name, consumers);
+  return refreshed.map((consumer) => (consumer.num_ack_pending > 0 ? { ...consumer, stateRequestedAt } : consumer));
+}
+
+/** Takes a server snapshot for the consumers' states. Returns them unchanged if the server refuses it. */
+export async function fetchExactStates(
+  { session, signal }: StateContext,
+  stream: string,
+  consumers: readonly StoredConsumer[],
+): Promise<readonly StoredConsumer[]> {
   try {
-    return withExactStates(consumers, await archivedConsumers({ signal }, session, info.config.name));
+    return withExactStates(consumers, await archivedConsumers({ signal }, session, stream));
   } catch (error) {
     // Best effort: a missing permission or a busy server must not stop the backup of the messages.
     if (signal?.aborted || !isRelightError(error)) throw error;
-    return undefined;
+    return consumers;
   }
 }
+
+const lacksExactState = ({ num_ack_pending, exactState }: StoredConsumer): boolean =>
+  num_ack_pending > 0 && exactState === undefined;
 
 const hasAcksAboveFloor = ({ delivered, ack_floor: floor, num_ack_pending: pending }: ConsumerInfo): boolean =>
   delivered.consumer_seq - floor.consumer_seq > pending;
 
 /** Clusters of 2.15 omit consumer states from their snapshots. */
-const snapshotHasStates = (session: Session, info: StreamInfo): boolean =>
-  !needsCapture(session, info) && !(info.cluster?.name && versionRules(session.api.serverVersion).writes === "v2");
+export const snapshotHasStates = (
+  session: Session,
+  info: Pick<StreamInfo, "config">,
+  cluster: string | undefined,
+): boolean => !needsCapture(session, info) && !(cluster && versionRules(session.api.serverVersion).writes === "v2");
 
 async function archivedConsumers(
   { signal }: Context,
@@ -86,6 +125,7 @@ export function withExactStates(
     const exactState = Buffer.from(encodeConsumerState(fits ? { ...state, delivered, ackFloor } : state)).toString(
       "base64",
     );
-    return { ...info, ...(fits ? {} : later), exactState };
+    const { carriedState: _superseded, ...current } = info;
+    return { ...current, ...(fits ? {} : later), exactState };
   });
 }

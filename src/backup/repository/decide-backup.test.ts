@@ -150,6 +150,13 @@ describe("the consumers of a new backup", () => {
     assert.deepEqual(backupOf({ consumers: exact }).record.consumers, exact);
   });
 
+  it("keep a carried state only while the stream continues its history", () => {
+    const look = { consumers: [{ ...consumer("one"), carriedState: "AA==" }] };
+    assert.deepEqual(backupOf(look).record.consumers, look.consumers);
+    assert.deepEqual(backupOf(look, { checked: diverged }).record.consumers, consumers);
+    assert.deepEqual(backupOf({ ...look, restores: [sketchRestore()] }).record.consumers, consumers);
+  });
+
   it("are dated by the lower sequence, if all have answered and the stream is still the same", () => {
     const after = (look: Partial<FirstLook>) => backupOf({ consumers, ...look }).record.consumersAfter;
     assert.equal(after({}), 100);

@@ -2,7 +2,12 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { type EarlierStream, packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import {
+  type EarlierStream,
+  packsOfRecord,
+  type StoredConsumer,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import { countText } from "../../text/text.ts";
 import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
@@ -56,6 +61,8 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     isContinued: continued !== undefined,
     at: takenAt,
   });
+  // After a rollback or a restore, the sequences in a carried state may belong to other messages.
+  const keepsHistory = continued !== undefined && restores.length === 0;
   const record: StreamRecord = {
     account,
     stream,
@@ -63,7 +70,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     serverVersion: run.serverVersion,
     config: withoutAside(info.config),
     state: withoutDeleted(info.state),
-    consumers,
+    consumers: keepsHistory ? consumers : consumers.map(withoutCarriedState),
     consumersAfter: sequenceOfConsumers(look, info),
     cluster: info.cluster?.name,
     takenAt,
@@ -125,6 +132,8 @@ function sequenceOfConsumers({ beforeConsumers, consumers, missing }: FirstLook,
   const isKnown = consumers.length > 0 && missing.length === 0 && beforeConsumers.created === info.created;
   return isKnown ? Math.min(beforeConsumers.state.last_seq, info.state.last_seq) : undefined;
 }
+
+const withoutCarriedState = ({ carriedState: _dropped, ...consumer }: StoredConsumer): StoredConsumer => consumer;
 
 /** The record's `live` field holds the same information more compactly. */
 const withoutDeleted = ({ deleted: _deleted, ...state }: StreamState): StreamState => state as StreamState;

@@ -4,12 +4,12 @@ import { LiveReader } from "../../formats/archive/live-reader.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { MessageSink } from "./read-messages.ts";
+import { snapshotDisturbsDeletes } from "./state-budget.ts";
 
 /** For a smaller stream, the server saves less than a tenth of a second. */
 const leastBytes = 64 * 1024 * 1024;
@@ -23,14 +23,11 @@ export function suitsBlocks(
   { serverVersion, topology }: Pick<JetStreamApi, "serverVersion" | "topology">,
   { config, state }: StreamInfo,
 ): boolean {
-  const { writes, endStatus: hasFlowControl, snapshotBlocksDeletes } = versionRules(serverVersion);
+  const { writes, endStatus: hasFlowControl } = versionRules(serverVersion);
   // Behind a leaf connection, the version is that of another server.
   if (writes !== "v1" || !hasFlowControl || topology === "unknown" || config.storage === "memory") return false;
-  const deletesItself = removesAcknowledged(config) || config.allow_msg_ttl || config.allow_msg_schedules;
-  // Only the leader would refuse a deletion, so its replicas would differ afterwards.
-  const mayDiverge = (config.num_replicas ?? 1) > 1 && !config.deny_delete;
   const isCheaper = state.bytes >= leastBytes && state.bytes / state.messages <= mostMessageBytes;
-  return isCheaper && !(snapshotBlocksDeletes && (deletesItself || mayDiverge));
+  return isCheaper && !snapshotDisturbsDeletes({ config }, serverVersion);
 }
 
 /** Reading by sequence either gets past these, or explains them. */

@@ -3,6 +3,7 @@ import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { ConsumerList } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { withCarriedState } from "../../repository/snapshots/carried-state.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { isSameJson } from "./same-json.ts";
 
@@ -51,11 +52,13 @@ export async function readConsumers({ api }: Pick<Session, "api">, request: Cons
   return { consumers, missing, ...(unlistedConsumers > 0 && { unlistedConsumers }) };
 }
 
-/** A consumer that has not moved keeps its exact state. */
+/** A consumer that has not moved keeps its exact state. One that has moved on carries it forward. */
 function withStoredState(live: ConsumerInfo, stored: StoredConsumer | undefined): StoredConsumer {
-  if (stored?.exactState === undefined) return live;
-  const isUnmoved = isSameJson({ ...stored, exactState: undefined, num_pending: live.num_pending }, live);
-  return isUnmoved ? { ...live, exactState: stored.exactState } : live;
+  if (stored === undefined || live.num_ack_pending === 0) return live;
+  const { exactState, carriedState: _carried, stateRequestedAt, ...storedInfo } = stored;
+  const current = stateRequestedAt === undefined ? live : { ...live, stateRequestedAt };
+  const isUnmoved = exactState !== undefined && isSameJson({ ...storedInfo, num_pending: live.num_pending }, live);
+  return isUnmoved ? { ...current, exactState } : withCarriedState(current, stored);
 }
 
 /** Removes fields that differ between two answers although nothing has changed. */

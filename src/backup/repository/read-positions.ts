@@ -34,10 +34,9 @@ export async function readPositions(
   const listed = await readConsumers(context.session, consumerRequest(context, info, readStored));
   const ahead = await findConsumersAhead(context, context.session, info, listed.consumers);
   const hasPending = listed.consumers.some(({ num_ack_pending }) => num_ack_pending > 0);
-  // If nothing has moved, the last run has already tried to get the exact states.
-  const needsStates = hasPending && !isSameJson(await readStored(), listed.consumers);
-  const exact = needsStates ? await readConsumerStates(context, info, listed.consumers) : undefined;
-  return { ...listed, consumers: exact ?? listed.consumers, ahead, beforeConsumers: info, readAt };
+  const hasMoved = hasPending && !isSameJson(await readStored(), listed.consumers);
+  const consumers = await readConsumerStates(context, info, listed.consumers, hasMoved);
+  return { ...listed, consumers, ahead, beforeConsumers: info, readAt };
 }
 
 /** False if the stream was created again or went back since, so that the positions refer to other messages. Pure. */

@@ -35,7 +35,7 @@ export interface CaptureArchiveOptions extends ReceiveOptions {
 }
 
 /** True if the server cannot make a snapshot of the stream, so that its messages must be read one by one. */
-export function needsCapture(session: Session, { config }: StreamInfo): boolean {
+export function needsCapture(session: Session, { config }: Pick<StreamInfo, "config">): boolean {
   return !hasSnapshots(session.api.serverVersion, config);
 }
 

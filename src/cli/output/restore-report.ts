@@ -6,6 +6,7 @@ import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-re
 import { mergePlanText, mergeResultText } from "../../restore/merge/report/merge-report.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
+import { redeliveryLines } from "../../restore/plan/plan-redeliveries.ts";
 import { tailLines } from "../../restore/plan/plan-tail.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -115,7 +116,8 @@ function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: K
   if ("error" in result) reportError(result.error);
 }
 
-function renderPlan({ stream, action, expected, changes, warnings, tail }: RestorePlan, isVerified: boolean): string {
+function renderPlan(plan: RestorePlan, isVerified: boolean): string {
+  const { stream, action, expected, changes, warnings, tail, redeliveries } = plan;
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
   const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} stay)` : "";
   const lines = [
@@ -123,6 +125,7 @@ function renderPlan({ stream, action, expected, changes, warnings, tail }: Resto
       `${countText(messages, "message")}${fewer}${messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : ""}, ` +
       countText(consumers.length, "consumer"),
     ...tailLines(tail).map((line) => `  ${line}`),
+    ...redeliveryLines(redeliveries).map((line) => `  ${line}`),
     ...changes.map((change) => `  change: ${change}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
     `${isVerified ? "The archive is whole" : tail ? "The messages were not verified" : "No message was read"}. Nothing was changed.`,

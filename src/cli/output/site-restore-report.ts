@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { redeliveryLines } from "../../restore/plan/plan-redeliveries.ts";
 import { secondsText, type TailPlan, wholeText } from "../../restore/plan/plan-tail.ts";
 import { addressLines, type StreamAddress } from "../../restore/plan/stream-address.ts";
 import type { RestoredSite } from "../../restore/site/restored-site.ts";
@@ -45,6 +46,7 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
       findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))]),
     ),
     listText("Not in the plan:", leftOut),
+    listText("Redeliveries:", joined(sentences(({ redeliveries }) => redeliveryLines(redeliveries)))),
     listText("Changes:", joined(sentences(({ changes }) => changes))),
     listText("Warnings:", joined([...plan.warnings, ...warnings, ...sentences(({ warnings }) => warnings)])),
   ]

@@ -1,5 +1,5 @@
-import { decodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { storedState } from "../../repository/snapshots/carried-state.ts";
 import type { StoredConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 /**
@@ -10,15 +10,19 @@ export function asRestored(
   consumer: StoredConsumer,
   { through, state, live }: Pick<StreamRecord, "through" | "state" | "live">,
 ): ConsumerInfo {
-  const { exactState, delivered, ack_floor, num_ack_pending } = consumer;
+  const restored = storedState(consumer);
+  const carried = consumer.exactState === undefined ? restored : undefined;
+  const delivered = carried
+    ? { consumer_seq: carried.delivered.consumer, stream_seq: carried.delivered.stream }
+    : consumer.delivered;
   const last = Math.max(through, state.last_seq);
   const within = (pair: ConsumerInfo["delivered"]) => ({ ...pair, stream_seq: Math.min(pair.stream_seq, last) });
-  const pending = exactState === undefined ? [] : decodeConsumerState(Buffer.from(exactState, "base64")).pending.stream;
+  const pending = restored?.pending.stream ?? [];
   const gone = Array.from(pending).filter((sequence) => !live.has(sequence)).length;
   return {
     ...consumer,
     delivered: within(delivered),
-    ack_floor: within(ack_floor),
-    num_ack_pending: num_ack_pending - gone,
+    ack_floor: within(consumer.ack_floor),
+    num_ack_pending: (carried?.pending.length ?? consumer.num_ack_pending) - gone,
   };
 }

@@ -1,5 +1,6 @@
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { withCarriedState } from "../snapshots/carried-state.ts";
 import type { Segment, StoredConsumer, StreamRecord } from "../snapshots/stream-record.ts";
 import { type Change, isSeen, marginMs, type SeenChange } from "./change.ts";
 
@@ -152,7 +153,7 @@ function consumersAfter(stored: readonly StoredConsumer[], states: readonly Seen
         known?.created === one.created &&
         known === stored.find(({ name }) => name === one.name) &&
         known.delivered.consumer_seq > one.delivered.consumer_seq;
-      if (!isBehind) consumers.set(one.name, one);
+      if (!isBehind) consumers.set(one.name, withCarriedState(one, known));
     }
   }
   return [...consumers.values()];

@@ -30,6 +30,13 @@ export interface MessageMark {
 export interface StoredConsumer extends ConsumerInfo {
   /** Says which messages are unacknowledged, if that is known: the `o.dat` of a v1 archive, in base64. */
   readonly exactState?: string | undefined;
+  /**
+   * An earlier `exactState` whose acknowledgements still hold. It has its own key because earlier releases take
+   * `exactState` for current. Read both with `storedState`.
+   */
+  readonly carriedState?: string | undefined;
+  /** When a backup last requested a snapshot of a large stream for this consumer's state. RFC 3339. */
+  readonly stateRequestedAt?: string | undefined;
 }
 
 /** One stream at one moment. */

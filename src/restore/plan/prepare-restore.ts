@@ -22,6 +22,7 @@ import { type LiveSurroundings, withSurroundings } from "./live-surroundings.ts"
 import { mqttGap } from "./mqtt-gap.ts";
 import { restoreName } from "./plan-config.ts";
 import { highestSeen } from "./plan-copies.ts";
+import { planRedeliveries } from "./plan-redeliveries.ts";
 import { planRestore } from "./plan-restore.ts";
 import { planTail, tailWarnings } from "./plan-tail.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
@@ -138,6 +139,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
   const told = {
     ...planned,
     ...(tail && { tail: planTail(tail, target.clustered) }),
+    ...withRedeliveries(planned, backup, content),
     changes: [...editChanges(basis, content), ...planned.changes],
     warnings: [
       ...backup.warnings,
@@ -151,6 +153,24 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
   const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
   const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, ...first };
   return basis.closing ? closed(prepared, basis.closing) : prepared;
+}
+
+/** A merge has its own bounds. */
+function withRedeliveries(
+  { action, route, expected }: RestorePlan,
+  backup: BackupDescription,
+  { facts, kept }: Content,
+): Pick<RestorePlan, "redeliveries"> {
+  const restoresConsumers = (action === "create" || action === "replace") && expected.consumers.length > 0;
+  if (!restoresConsumers) return {};
+  const names = new Set(expected.consumers);
+  const redeliveries = planRedeliveries({
+    facts: { ...facts, consumers: facts.consumers.filter(({ name }) => names.has(name)) },
+    sequences: kept ?? backup.live,
+    lastDelivered: backup.lastDelivered,
+    startsAtFloors: route === "by-message" || route === "through-mirror",
+  });
+  return { redeliveries };
 }
 
 /** The configuration for the request that creates the stream: see {@link pinToHomeCluster}. Pure. */

@@ -12,6 +12,7 @@ import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Context } from "../../system/context.ts";
 import type { Choices, IfExists } from "./choices.ts";
 import type { KeysPlan } from "./keys-plan.ts";
+import type { PlannedRedeliveries } from "./plan-redeliveries.ts";
 import type { TailPlan } from "./plan-tail.ts";
 import type { ResolvedTarget, StreamAddress } from "./stream-address.ts";
 
@@ -122,6 +123,8 @@ export interface RestorePlan {
     readonly streamLastSequence: number;
     readonly consumers: readonly string[];
   };
+  /** With `create` and `replace`: how many messages each restored consumer may receive again. */
+  readonly redeliveries?: readonly PlannedRedeliveries[] | undefined;
   /** With `--tail`, `--first-seq` or `--after`: how much is restored, and how much stays in the backup. */
   readonly tail?: TailPlan | undefined;
   /** With `--if-exists merge`. `expected` then describes the merged stream. */

@@ -172,7 +172,13 @@ async function planStream(
     (source) => !one.backup?.config.sources?.includes(source),
   );
   const warnings = [...warningsOf(plan), ...resolved.warnings, ...(starts.length > 0 ? [startsText] : [])];
-  const told = { changes: [...changes, ...plan.changes], warnings, refusals, ...(plan.tail && { tail: plan.tail }) };
+  const told = {
+    changes: [...changes, ...plan.changes],
+    warnings,
+    refusals,
+    ...(plan.tail && { tail: plan.tail }),
+    ...(plan.redeliveries && { redeliveries: plan.redeliveries }),
+  };
   const lacking = Math.max(
     0,
     bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0),

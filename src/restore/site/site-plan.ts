@@ -1,3 +1,4 @@
+import type { PlannedRedeliveries } from "../plan/plan-redeliveries.ts";
 import type { TailPlan } from "../plan/plan-tail.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { StreamAddress } from "../plan/stream-address.ts";
@@ -65,6 +66,8 @@ export interface PlannedStream {
   readonly bytes: number;
   /** With `--tail`, `--first-seq` or `--after`. `messages` and `bytes` are then those of the tail. */
   readonly tail?: TailPlan | undefined;
+  /** For a stream that is created: how many messages each consumer may receive again. */
+  readonly redeliveries?: readonly PlannedRedeliveries[] | undefined;
   /** The moment that comes back; RFC 3339. */
   readonly asOf: string;
   /** The keys of the streams that it copies from. */

@@ -1,0 +1,39 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { countUnrecordedAcks } from "../../repository/snapshots/carried-state.ts";
+import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
+
+// The exact state of a consumer costs a server snapshot of its whole stream. These constants bound that cost.
+const maxStreamBytes = 4 * 1024 ** 3;
+const bytesPerAvoidedRedelivery = 512 * 1024;
+const minAvoidedRedeliveries = 10;
+const averageBytesPerSecond = 1024 * 1024;
+const minIntervalMs = 10_000;
+
+/** The minimum time between two refreshes of a stream's consumer states. Pure. */
+export const refreshIntervalMs = ({ state }: Pick<StreamInfo, "state">): number =>
+  Math.max(minIntervalMs, (1000 * state.bytes) / averageBytesPerSecond);
+
+/** Whether a snapshot avoids enough redeliveries for its size, and cannot disturb the stream. Pure. */
+export function isWorthRefreshing(
+  info: Pick<StreamInfo, "config" | "state">,
+  consumers: readonly StoredConsumer[],
+  serverVersion: ServerVersion,
+): boolean {
+  const { config, state } = info;
+  // A work queue has deleted its acknowledged messages, so it cannot deliver them again.
+  if (state.bytes > maxStreamBytes || config.retention === "workqueue") return false;
+  const avoided = consumers.reduce((sum, consumer) => sum + countUnrecordedAcks(consumer), 0);
+  const isWorthIt = avoided >= Math.max(minAvoidedRedeliveries, state.bytes / bytesPerAvoidedRedelivery);
+  return isWorthIt && !snapshotDisturbsDeletes(info, serverVersion);
+}
+
+/** Whether the server would refuse deletions during a snapshot, with lasting effects. Pure. */
+export function snapshotDisturbsDeletes({ config }: Pick<StreamInfo, "config">, serverVersion: ServerVersion): boolean {
+  const deletesItself = removesAcknowledged(config) || Boolean(config.allow_msg_ttl || config.allow_msg_schedules);
+  // Only the leader would refuse a deletion, so its replicas would differ afterwards.
+  const mayDiverge = (config.num_replicas ?? 1) > 1 && !config.deny_delete;
+  return versionRules(serverVersion).snapshotBlocksDeletes && (deletesItself || mayDiverge);
+}

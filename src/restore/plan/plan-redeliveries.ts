@@ -1,0 +1,68 @@
+import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { countText, groupDigits } from "../../text/text.ts";
+
+/** Upper bounds for the restored messages that a consumer receives although it may have had them before. */
+export interface PlannedRedeliveries {
+  readonly consumer: string;
+  /** The bound for all duplicates. It includes the backlog, which the consumer may have processed after the backup. */
+  readonly atMost: number;
+  /** The part of `atMost` that was delivered before the backup read the consumer. Null: the backup does not say. */
+  readonly deliveredBeforeBackup: number | null;
+}
+
+export interface RedeliveryInput {
+  readonly facts: Pick<ArchiveFacts, "consumers" | "messages" | "lastSequence">;
+  /** The sequences of the restored messages, if they are known. */
+  readonly sequences: SequenceRanges | undefined;
+  /** See `BackupDescription.lastDelivered`. */
+  readonly lastDelivered: ReadonlyMap<string, number> | undefined;
+  /** The consumers are created by request, which can set no more than a start. */
+  readonly startsAtFloors: boolean;
+}
+
+const maxListedConsumers = 10;
+
+/** Filters are ignored, so the bounds of a filtered consumer can be far too high. Pure. */
+export function planRedeliveries(input: RedeliveryInput): PlannedRedeliveries[] {
+  const { facts, sequences, lastDelivered, startsAtFloors } = input;
+  const countBetween = (after: number, last: number): number => {
+    const count = sequences ? sequences.countUpTo(last) - sequences.countUpTo(after) : last - after;
+    return Math.max(0, Math.min(count, facts.messages));
+  };
+  return facts.consumers.map((consumer) => {
+    const { position, pending } = restoredStart(consumer, startsAtFloors);
+    const atMost = Math.min(facts.messages, pending + countBetween(position, facts.lastSequence));
+    const reported = lastDelivered?.get(consumer.name);
+    if (reported === undefined) return { consumer: consumer.name, atMost, deliveredBeforeBackup: null };
+    const delivered = Math.max(reported, consumer.state?.delivered.stream_seq ?? 0);
+    const deliveredBeforeBackup = Math.min(atMost, pending + countBetween(position, delivered));
+    return { consumer: consumer.name, atMost, deliveredBeforeBackup };
+  });
+}
+
+/** The restored consumer receives `pending` messages up to `position`, and all messages after it. */
+function restoredStart(
+  { state, config }: ConsumerFacts,
+  startsAtFloor: boolean,
+): { readonly position: number; readonly pending: number } {
+  // A consumer in memory can start over by its deliver policy.
+  if (state === undefined || config.mem_storage === true) return { position: 0, pending: 0 };
+  if (startsAtFloor) return { position: state.ack_floor.stream_seq, pending: 0 };
+  return { position: state.delivered.stream_seq, pending: state.pending };
+}
+
+/** One line for each consumer that may receive duplicates, highest bound first. Pure. */
+export function redeliveryLines(redeliveries: readonly PlannedRedeliveries[] = []): string[] {
+  const affected = redeliveries.filter(({ atMost }) => atMost > 0).sort((a, b) => b.atMost - a.atMost);
+  const lines = affected.slice(0, maxListedConsumers).map(({ consumer, atMost, deliveredBeforeBackup }) => {
+    const bound = `consumer "${consumer}" may receive up to ${countText(atMost, "message")} again`;
+    if (deliveredBeforeBackup === null || deliveredBeforeBackup === atMost) return bound;
+    return `${bound} (${groupDigits(deliveredBeforeBackup)} delivered before the backup)`;
+  });
+  const unlisted = affected.slice(maxListedConsumers);
+  const [highest] = unlisted;
+  if (highest === undefined) return lines;
+  const others = countText(unlisted.length, "more consumer");
+  return [...lines, `${others} may receive up to ${countText(highest.atMost, "message")} again each`];
+}
