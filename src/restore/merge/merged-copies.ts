@@ -5,7 +5,7 @@ import type { History } from "../../source/merge/history.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
 import { notesWithFaults } from "../plan/fault.ts";
-import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
+import { copiesNow, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
 import { staleReadFaults } from "../plan/receiving-streams.ts";
 import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
@@ -28,7 +28,7 @@ export class MergedCopies {
 
   /** The plan of the merge, with what each copy will hold. */
   get plan(): RestorePlan {
-    const { prepared, renumbering, merged, merge, live, copies } = this.#planned;
+    const { prepared, renumbering, merged, live, copies } = this.#planned;
     const { plan } = prepared;
     const last = renumbering
       ? merged.sequences.upTo(renumbering.last).last
@@ -37,20 +37,45 @@ export class MergedCopies {
     // The check afterwards looks only at a stream that was there.
     const infos = live ? [] : copies.map(({ info }) => info);
     texts.push(...notesWithFaults({ faults: staleReadFaults(plan.stream, infos, last) }));
-    // Merging a stream with sources helps only if it has the new messages from the first on.
-    const isNew = (name: string): boolean =>
-      copies.some(
-        (copy) =>
-          copyName(copy) === name &&
-          Date.parse(copy.info.created) > Date.parse(merge.older.description.facts.firstTime ?? ""),
-      );
-    const repaired = this.#copies.filter(
-      ({ getsAgain, kind, stream }) => getsAgain && (kind === "mirror" || isNew(stream)),
-    );
-    const streams = [plan.stream, ...new Set(repaired.map(({ stream }) => stream))];
-    if (repaired.length > 0)
-      texts.push(`no message is doubled if ${nameList(streams)} are merged in one run, with ${Flag.ifExists} merge`);
+    texts.push(...this.#duplicateWarnings());
     return texts.length === 0 ? plan : { ...plan, copies: this.#copies, warnings: [...plan.warnings, ...texts] };
+  }
+
+  /**
+   * A copy knows renumbered messages by their old sequences, and so copies them again. Merging the copy in the same run
+   * prevents that only if the run swaps it. A mirror is always swapped, but a stream with sources only if it has a loss of
+   * its own. That shows only in its own plan, so this one makes no promise for it.
+   */
+  #duplicateWarnings(): string[] {
+    const { prepared, renumbering, live, copiesInRun } = this.#planned;
+    const origin = prepared.plan.stream;
+    const names = (copies: readonly PlannedCopy[]): string[] => [...new Set(copies.map(({ stream }) => stream))];
+    const mergeable = this.#copies.filter(({ getsAgain, stream }) => getsAgain && !copiesInRun.includes(stream));
+    const mirrors = names(mergeable.filter(({ kind }) => kind === "mirror"));
+    const aggregates = names(mergeable.filter(({ kind }) => kind === "source"));
+    const warnings: string[] = [];
+    if (mirrors.length > 0) {
+      warnings.push(
+        `to avoid duplicates in ${nameList(mirrors)}, merge ${nameList([origin, ...mirrors])} in one run, with ${Flag.ifExists} merge`,
+      );
+    }
+    if (aggregates.length > 0) {
+      warnings.push(
+        `merging ${nameList([origin, ...aggregates])} in one run, with ${Flag.ifExists} merge, avoids duplicates only in a stream that was also recreated or rolled back after its backup`,
+      );
+    }
+    // On 2.15, a source gets a start sequence that skips whatever it has copied by then.
+    const { remembersOrigins } = versionRules(prepared.target.version);
+    const exposed = this.#copies.filter(
+      ({ getsAgain, kind }) => !getsAgain && (kind === "mirror" || !remembersOrigins),
+    );
+    const isStillCopying = live !== undefined && this.#whenGone === undefined;
+    if (renumbering && isStillCopying && exposed.length > 0) {
+      warnings.push(
+        `duplicates are possible in ${nameList(names(exposed))} if newer messages of "${origin}" are copied before the swap`,
+      );
+    }
+    return warnings;
   }
 
   createdOf(restored: History): string | undefined {

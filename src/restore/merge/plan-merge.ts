@@ -108,6 +108,7 @@ function planSwap(
     merged,
     unfinished,
     copies: relatives.copies,
+    copiesInRun: relatives.backedUp.map(({ config }) => config.name),
     renumbering: steps.renumbering,
     isSettled: steps.isSettled,
     backupCreated: steps.firstCreated,

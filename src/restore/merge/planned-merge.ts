@@ -27,6 +27,8 @@ export interface PlannedMerge extends BegunSwap {
   readonly unfinished: UnfinishedMerge | undefined;
   /** The live streams that copy from it. */
   readonly copies: readonly LiveCopy[];
+  /** The names of the copies in its account that the same run merges. */
+  readonly copiesInRun: readonly string[];
   readonly renumbering: Renumbering | undefined;
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   readonly isSettled: boolean;

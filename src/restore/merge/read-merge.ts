@@ -142,7 +142,12 @@ export async function readMerge(
       isRestored,
       mayHaveNewTimes: isPublished,
     });
-  const lacking = older === live ? { ...emptyMerge(live), startsAtFloors: isPublished } : await find();
+  const createdAfter = {
+    firstBackup: consumersCreatedSince(backups[0], older, live),
+    lastBackup: consumersCreatedSince(backups.at(-1), older, live),
+  };
+  const lacking =
+    older === live ? { ...emptyMerge(live), startsAtFloors: isPublished } : { ...(await find()), createdAfter };
   // The live consumers of a copy that follows its origin to other sequences cannot be placed.
   const mayMove = live !== undefined && newer === live && !hasSaved;
   const moved = begun
@@ -311,6 +316,17 @@ function comparableConsumers(
   const isCreatedAgain = ({ name }: ConsumerFacts): boolean =>
     isPublished || Date.parse(live?.reported.find((one) => one.name === name)?.created ?? "") > takenAt;
   return older.consumers.map(consumerFacts).filter((one) => !isRestored || !isCreatedAgain(one));
+}
+
+/** Only a repository records when a backup was taken. Elsewhere, the time of the last message is a lower bound. Pure. */
+function consumersCreatedSince(
+  backup: BackupSource | undefined,
+  older: History,
+  live: LiveHistory | undefined,
+): ReadonlySet<string> {
+  const takenAt = backup instanceof RepositorySource ? backup.state.entry.takenAt : older.description.facts.lastTime;
+  const newer = live?.reported.filter(({ created }) => Date.parse(created) > Date.parse(takenAt ?? "")) ?? [];
+  return new Set(newer.map(({ name }) => name));
 }
 
 const consumerNames = ({ consumers }: History): string[] => consumers.map(({ name }) => name);

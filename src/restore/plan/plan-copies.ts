@@ -132,11 +132,12 @@ export function copyText(copy: PlannedCopy, origin: string, last: number): strin
         ? "has copied nothing yet"
         : `keeps what it copied up to sequence ${seen}`
     : `does not show how far it has copied, probably up to sequence ${seen}`;
-  const again = copy.getsAgain
-    ? ", so it will hold some twice: their sequences change"
-    : continuesAt <= Math.min(seen, last)
-      ? ", some of them again"
-      : "";
   const start = startSequence === undefined ? "" : `; its source gets opt_start_seq ${startSequence} for that`;
-  return `${who} ${keeps}, and gets the messages from ${continuesAt} on${again}${start}`;
+  return `${who} ${keeps}, and gets the messages from ${continuesAt} on${duplicatesText(copy, last)}${start}`;
+}
+
+function duplicatesText({ getsAgain, continuesAt, seen, isExact }: PlannedCopy, last: number): string {
+  if (getsAgain) return ", so it will hold some twice: their sequences change";
+  if (continuesAt <= Math.min(seen, last)) return ", some of them again";
+  return isExact ? "" : ", so duplicates are possible";
 }

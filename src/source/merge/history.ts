@@ -41,6 +41,8 @@ export interface ConsumerPast extends ConsumerOrder {
   readonly lateAcks: SequenceRanges;
   /** At most so many messages reach it again from its position. */
   readonly twice: number;
+  /** Messages that it may have received although its position does not show that, as after a rollback. */
+  readonly possiblyReceived: SequenceRanges;
   /** At most so many deliveries it has had, from all merged streams together. */
   readonly deliveries: number;
 }

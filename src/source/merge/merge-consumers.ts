@@ -19,12 +19,20 @@ export interface MergedConsumer extends ConsumerOrder {
   readonly gets: number;
   /** At most so many messages reach it that it has had before, with those of `goesBack`. */
   readonly twice: number;
+  /** The part of `twice` that the live stream still has: a rollback or a recreation has set the consumer back. */
+  readonly liveRepeats?: number | undefined;
+}
+
+/** Live consumers that are younger than a merged backup. Their delivery counts omit those of an earlier namesake. */
+export interface ConsumersCreatedAfter {
+  readonly firstBackup: ReadonlySet<string>;
+  readonly lastBackup: ReadonlySet<string>;
 }
 
 /** The merged stream, for its consumers. Sets hold merged sequences. */
 export interface ConsumersCase {
   readonly alignment: Alignment;
-  readonly older: Pick<History, "consumers" | "past">;
+  readonly older: Pick<History, "consumers" | "past" | "lastSequence">;
   readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence" | "description">;
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
@@ -33,6 +41,7 @@ export interface ConsumersCase {
   readonly lastSequence: number;
   /** By consumer. One that is not listed was created after the plan. */
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
+  readonly createdAfter?: ConsumersCreatedAfter | undefined;
   readonly startsAtFloors?: boolean | undefined;
   readonly keepOrder?: boolean | undefined;
 }
@@ -59,16 +68,26 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
     // The merge of earlier backups has chosen its position.
     const { redelivered, goesBack } = older.past?.get(name) ?? {};
     const order = { ...(redelivered && { redelivered }), ...(goesBack && { goesBack }) };
+    const upcoming = possiblyReceived(name, stream).above(moved?.delivered.stream ?? 0);
+    const liveRepeats = upcoming.difference(stream.returning).count;
+    const duplicates = { twice: gets + liveRepeats, ...(liveRepeats > 0 && { liveRepeats }) };
     merged.push([
       { ...consumer, state: moved },
-      { name, from: "backup", gets, twice: gets, ...(gets > 0 && order) },
+      { name, from: "backup", gets, ...duplicates, ...(gets > 0 && order) },
     ]);
   }
   const outcomes = merged.map(([, outcome]) => outcome);
   const past = new Map(
     outcomes.map(({ name, twice, redelivered, goesBack }) => [
       name,
-      { twice, redelivered, goesBack, deliveries: deliveriesOf(name, stream), lateAcks: lateAcksOf(name, stream) },
+      {
+        twice,
+        redelivered,
+        goesBack,
+        deliveries: deliveriesOf(name, stream),
+        lateAcks: lateAcksOf(name, stream),
+        possiblyReceived: possiblyReceived(name, stream),
+      },
     ]),
   );
   return { consumers: merged.map(([consumer]) => consumer), outcomes, past };
@@ -95,6 +114,40 @@ function lateAcksOf(name: string, { older, newer, alignment }: ConsumersCase): S
   return earlier ? own.union(earlier) : own;
 }
 
+/**
+ * The messages that a consumer may have received although its live state does not show that. A backup gives only a lower
+ * bound of its progress, because the consumer kept working until the loss.
+ *
+ * Example: a backup has 262 messages and the floor 170. The server is rolled back to 58 messages and the floor 20. The
+ * consumer will receive 21 to 262, and may have had all 242 of them, not only the 92 above the floor of the backup.
+ */
+function possiblyReceived(name: string, stream: ConsumersCase): SequenceRanges {
+  const { older, alignment, sequences, returning, createdAfter } = stream;
+  if (alignment.relation !== "continued") return sequences.upTo(alignment.older.place(older.lastSequence));
+  if (hasLostProgress(name, stream)) return sequences;
+  const inherited = older.past?.get(name)?.possiblyReceived ?? new SequenceRanges();
+  const received = alignment.older.placeAll(inherited).intersection(sequences);
+  const mayHavePredecessor =
+    createdAfter?.firstBackup.has(name) && older.consumers.some((consumer) => consumer.name === name);
+  return mayHavePredecessor ? received.union(returning) : received;
+}
+
+/** Whether a consumer was recreated or set back since the last backup, while its stream continued. */
+function hasLostProgress(name: string, stream: ConsumersCase): boolean {
+  const { older, newer, alignment, createdAfter } = stream;
+  const backedUp = older.consumers.find((consumer) => consumer.name === name)?.state;
+  const live = newer.consumers.find((consumer) => consumer.name === name)?.state;
+  if (!backedUp || !live) return false;
+  if (createdAfter?.lastBackup.has(name)) return true;
+  return mergedPosition(live, stream) < alignment.older.place(backedUp.ackFloor.stream);
+}
+
+/** The merged sequence before the next live message that a consumer will receive. */
+function mergedPosition({ delivered }: ConsumerState, { newer, alignment, lastSequence }: ConsumersCase): number {
+  const next = newer.sequences.above(delivered.stream).first;
+  return next > 0 ? alignment.newer.place(next) - 1 : lastSequence;
+}
+
 function mergeOne(
   consumer: ArchivedConsumer,
   before: ArchivedConsumer | undefined,
@@ -105,10 +158,11 @@ function mergeOne(
   const known = stream.unacknowledged.get(name);
   const wanted = known ?? ((config.deliver_policy ?? "all") === "all" ? returning : new SequenceRanges());
   const outcome = { name, from: before ? "both" : "live", gets: wanted.count } as const;
-  if (!consumer.state && wanted.count === 0) return [consumer, { ...outcome, twice: 0 }];
+  const received = possiblyReceived(name, stream);
+  // Without a state, its deliver policy can select any message.
+  if (!consumer.state && wanted.count === 0) return [consumer, { ...outcome, twice: received.count }];
 
-  const next = newer.sequences.above(state.delivered.stream).first;
-  const position = next > 0 ? alignment.newer.place(next) - 1 : stream.lastSequence;
+  const position = mergedPosition(state, stream);
   const waiting = alignment.newer.placeAll(pendingOf(state).intersection(newer.sequences));
   const open = wanted.upTo(position).union(waiting);
   // A purge of some subjects can move the floor over messages that stay, so the floor of the backup counts too.
@@ -144,22 +198,22 @@ function mergeOne(
         : { redelivered: behind };
   // The merge of earlier backups may have set the consumer back already.
   const earlier = stream.older.past?.get(name)?.twice ?? 0;
-  const had = Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, state, before, alignment));
-  const twice = had + (staysAhead ? 0 : repeated);
+  const wantedRepeats = Math.max(
+    wanted.intersection(received).count,
+    Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, state, before)),
+  );
+  // It receives everything above its position, including what the backup shows as acknowledged.
+  const upcomingRepeats = received.above(position).difference(wanted);
+  const liveRepeats = upcomingRepeats.difference(returning).count;
+  const twice = wantedRepeats + upcomingRepeats.count + (staysAhead ? 0 : repeated);
   return [
     { ...consumer, state: withPosition(merged, config) },
-    { ...outcome, twice, ...order },
+    { ...outcome, twice, ...(liveRepeats > 0 && { liveRepeats }), ...order },
   ];
 }
 
-/** How many of the returning messages a consumer may have acknowledged between the backup and the loss. */
-function acknowledgedSince(
-  gets: number,
-  { delivered }: ConsumerState,
-  before: ArchivedConsumer | undefined,
-  { relation }: Alignment,
-): number {
-  if (relation !== "continued") return before ? gets : 0;
+/** How many of the returning messages a consumer may have acknowledged since the backup, by its delivery count. */
+function acknowledgedSince(gets: number, { delivered }: ConsumerState, before: ArchivedConsumer | undefined): number {
   const deliveries = delivered.consumer - (before?.state?.ackFloor.consumer ?? 0);
   return deliveries < 0 ? gets : Math.min(gets, deliveries);
 }

@@ -215,6 +215,50 @@ describe("merged histories", () => {
     assert.equal(seen.size, 7, [...seen].join());
   });
 
+  it("MG-59: bound the duplicates of a consumer that was rolled back with its stream", async () => {
+    const cases = fc.record({
+      shared: fc.integer({ min: 1, max: 6 }),
+      lost: fc.integer({ min: 1, max: 6 }),
+      added: fc.nat(4),
+      backupFloor: fc.nat(12),
+      liveFloor: fc.nat(10),
+      hasLaterBackup: fc.boolean(),
+      missingFrom: fc.constantFrom("neither", "neither", "backup", "live"),
+      keepOrder: fc.boolean(),
+    });
+    const property = fc.asyncProperty(cases, async ({ shared, lost, added, missingFrom, keepOrder, ...rest }) => {
+      const historyWith = (side: string, last: number, floor: number, idShift: number): History => {
+        const sequences = Array.from({ length: last }, (_, index) => index + 1);
+        const messages = sequences.map((sequence) => ({ sequence, id: sequence + (sequence > shared ? idShift : 0) }));
+        const history = historyOf({ created: 1, messages, last, floor: Math.min(floor, last), config: {} });
+        return side === missingFrom ? { ...history, consumers: [] } : history;
+      };
+      const backup = historyWith("backup", shared + lost, rest.backupFloor, 0);
+      const live = historyWith("live", shared + added, rest.liveFloor, lost);
+      const older = rest.hasLaterBackup ? await mergeHistories([backup, live], { keepOrder }) : backup;
+      const merged = applyMerge(await findMerge(older, live, { keepOrder }), live);
+      const { delivered, pending } = merged.consumers[0]?.state ?? assert.fail();
+
+      // The worst case: the worker finished every message before the rollback.
+      const liveFloor = live.consumers[0]?.state?.ackFloor.stream ?? 0;
+      const duplicates = (await messagesIn(merged))
+        .filter(({ sequence }) => sequence > delivered.stream || pending.stream.includes(sequence))
+        .filter(({ id }) => id <= shared + lost || id - lost <= liveFloor);
+      assert.equal(merged.outcomes[0]?.twice, duplicates.length);
+    });
+    await fc.assert(property, { seed: 59, numRuns: process.env.RELIGHT_LONG ? 3_000 : 200 });
+  });
+
+  it("MG-59: count the duplicates of a moved consumer from where the merge puts it", async () => {
+    const messages = Array.from({ length: 10 }, (_, index) => ({ sequence: index + 1, id: index + 1 }));
+    const backup = historyOf({ created: 1, messages, last: 10, floor: 10, pending: 3, config: {} });
+    const live = historyOf({ created: 1, messages: messages.slice(0, 1), last: 1, floor: 1, config: {} });
+    const counts = { missed: 0, again: 0, unsure: 0, skipped: 0, gone: 0, mayBeFewerGone: false, isEstimate: false };
+    const move = { ...counts, name: "C", cause: "ahead", backup: null, from: 12, position: 10 } as const;
+    const { consumers, outcomes } = applyMerge({ ...(await findMerge(backup, live)), moves: [move] }, live);
+    assert.deepEqual([consumers[0]?.state?.delivered.stream, outcomes[0]?.twice], [2, 8]);
+  });
+
   it("MG-53: remember the jobs in flight when another stream takes the name during the swap", async () => {
     const streamOf = (created: number, last: number, floor: number): History => {
       const messages = Array.from({ length: last }, (_, at) => ({ sequence: at + 1, id: 10 * created + at }));

@@ -22,12 +22,15 @@ export function withMoves(
     const consumer = live ?? { name, config: { name, ...config } };
     const state = withPosition(stateAt(consumer, ...placeOf(consumer, move, sequences)), consumer.config);
     consumers.set(name, { ...consumer, state });
-    const twice = move.again + move.unsure;
+    // The move counts from its own position, but older messages that the merge owes can put the consumer further back.
+    const belowPosition = sequences.upTo(position).above(state.delivered.stream).count;
+    const twice = move.again + move.unsure + belowPosition;
     const gets = Math.min(outcomes.get(name)?.gets ?? 0, returning.above(position).count);
     outcomes.set(name, { name, from: outcomes.get(name)?.from ?? "backup", gets, twice } satisfies MergedConsumer);
     past.set(name, {
       deliveries: 0,
       lateAcks: new SequenceRanges(),
+      possiblyReceived: new SequenceRanges(),
       ...past.get(name),
       twice,
       redelivered: undefined,

@@ -123,10 +123,10 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
 
   const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));
   const consumers = readers.map(({ name, gets }): MergedConsumer => {
-    const { from = "live", gets: owed = 0, twice = 0 } = outcomes.get(name) ?? {};
-    const isNew = from === "live" && alignment.relation !== "continued";
+    const { from = "live", gets: owed = 0, twice = 0, liveRepeats = 0 } = outcomes.get(name) ?? {};
     // It gets those too that a swap would know it has acknowledged.
-    return { name, from, gets, twice: isNew ? 0 : Math.min(gets, Math.max(0, gets - owed) + twice) };
+    const appendedRepeats = Math.min(gets, Math.max(0, gets - owed) + twice - liveRepeats);
+    return { name, from, gets, twice: appendedRepeats + liveRepeats, ...(liveRepeats > 0 && { liveRepeats }) };
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
   const notBack = `${consumerNames(staysGone)}: lost with the earlier stream, and only a swap brings that back`;

@@ -48,7 +48,8 @@ function shown(consumers: readonly MergedConsumer[], linesOf: (one: MergedConsum
 }
 
 function planLines(one: MergedConsumer): string[] {
-  const { name, from, gets, redelivered, goesBack } = one;
+  const { name, from, gets, redelivered, goesBack, liveRepeats } = one;
+  const setBack = liveRepeats ? ["It was rolled back or recreated, so it may also repeat acknowledged messages."] : [];
   const who = `Consumer "${name}"${from === "backup" ? " comes back, and" : from === "live" ? " stays, and" : ""}`;
   const head = `${who} gets ${gets === 0 ? "none" : groupDigits(gets)} of the old messages.`;
   const doubts = doubtsOf(one);
@@ -57,11 +58,13 @@ function planLines(one: MergedConsumer): string[] {
       head,
       ...goBackLines("It", goesBack),
       ...(doubts > 0 ? [`It may get up to ${countText(doubts, "other message")} twice.`] : []),
+      ...setBack,
       ...(mayBeReordered(one) ? ["If it catches up before the swap, old messages come after newer ones instead."] : []),
     ];
   }
   return [
     `${head} ${doubts > 0 ? `It may get up to ${countText(doubts, "message")} twice.` : "It gets none twice."}`,
+    ...setBack,
     ...(redelivered ? ["It keeps its position, so old messages come after newer ones."] : []),
   ];
 }
@@ -71,6 +74,12 @@ export const consumerLines = (consumers: readonly MergedConsumer[]): string[] =>
   ...shown(consumers, planLines),
   ...(consumers.some(mayBeReordered) ? [orderOffer] : []),
 ];
+
+/** A plan counts duplicates from the current positions, and workers keep moving those until the swap. Pure. */
+export const runningWorkersLines = (consumers: readonly MergedConsumer[]): string[] =>
+  consumers.some(({ from }) => from !== "backup")
+    ? ["More duplicates are possible if workers keep running until the swap."]
+    : [];
 
 /** Which consumers a swap has set back, and which get redeliveries. Pure. */
 export const orderResultLines = (consumers: readonly MergedConsumer[]): string[] =>

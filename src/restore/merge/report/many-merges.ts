@@ -2,7 +2,7 @@ import { Flag } from "../../../hints/flag.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
 import { spanText } from "../../../time/duration.ts";
 import type { MergePlan, RestorePlan } from "../../plan/restore-plan.ts";
-import { manyConsumersLines } from "./consumer-lines.ts";
+import { manyConsumersLines, runningWorkersLines } from "./consumer-lines.ts";
 import { mergeDoubts } from "./merge-report.ts";
 
 /** The plans of more streams than this are summed up. */
@@ -53,6 +53,7 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
       plans.filter(({ action }) => action === "skip"),
     ),
     ...manyConsumersLines(merges.flatMap(({ consumers }) => consumers)),
+    ...runningWorkersLines(swap.flatMap(({ consumers }) => consumers)),
   ];
 }
 

@@ -9,7 +9,7 @@ import { tailLines } from "../../plan/plan-tail.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import { roomText } from "../../plan/room-needed.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
-import { consumerLines, orderResultLines } from "./consumer-lines.ts";
+import { consumerLines, orderResultLines, runningWorkersLines } from "./consumer-lines.ts";
 import { deliveryLines, goneLine, moveText, skippedLine } from "./move-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
@@ -42,7 +42,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
     ...withoutRoom(merge).map(({ limit }) => `The loss ends without those, so raise ${limit} first if you need them.`),
-    ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(move)]),
+    ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(withMergeDuplicates(move, merge))]),
     ...consumerLines(unmoved(merge)),
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
@@ -53,6 +53,12 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...[...generalWarnings(plan, merge), ...warnings].map((warning) => `warning: ${warning}`),
     ...(merge.mayAppend && !isAppend ? [offer] : []),
   ]);
+}
+
+/** A merge can repeat more messages than the move alone. */
+function withMergeDuplicates(move: ConsumerMove, { consumers }: MergePlan): ConsumerMove {
+  const twice = consumers.find(({ name }) => name === move.name)?.twice ?? 0;
+  return { ...move, unsure: Math.max(move.unsure, twice - move.again) };
 }
 
 const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
@@ -103,10 +109,11 @@ const appendLines = [
 
 const offer = `To avoid this pause, use ${Flag.append}. The old messages are then published at the end of the stream, and nothing is deleted.`;
 
-const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
+const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): string[] => [
   "The stream and its consumers are deleted and built again.",
   `Publishers get errors for about ${spanText(refusedSeconds * 1000)}, and readers wait.`,
   "A publisher that does not wait for acknowledgements loses what it sends then.",
+  ...runningWorkersLines(consumers),
   ...(waiting.length > 0
     ? [
         `Before that, the pulls of ${consumerNames(waiting.map((name) => ({ name })))} have to end, which can take 30 s.`,
