@@ -1,5 +1,6 @@
 import { after, before, describe, it } from "node:test";
 import { type ConsumerStage, consumerStories } from "../../test/support/consumer-stories.ts";
+import { pendingStories } from "../../test/support/pending-stories.ts";
 import { StoryCluster } from "../../test/support/story-cluster.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { versionRules } from "../jetstream/version-rules.ts";
@@ -28,5 +29,6 @@ for (const { version, size } of settings) {
     after(() => servers[Symbol.asyncDispose]());
 
     for (const [name, play] of Object.entries(consumerStories)) it(`CU-04: ${name}`, () => play(stage));
+    for (const [name, play] of Object.entries(pendingStories)) it(`CU-08: ${name}`, () => play(stage));
   });
 }

@@ -22,6 +22,7 @@ import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-
 import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
+import { consumersWithStartFloors } from "./stored-start-floors.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
 import { measureTail } from "./tail/measure-tail.ts";
 
@@ -120,6 +121,7 @@ export class RepositorySource implements BackupSource {
       last_ts: live.count > 0 ? (this.state.until?.toISOString() ?? state.last_ts) : null,
     };
     const consumers = (await this.consumers()).map(consumerFacts);
+    const atFloors = rolledBack(await consumersWithStartFloors(reader));
     // A run may describe thousands of streams before it reads one. A small record is quickly read again.
     if (!this.state.until && record.segments.length <= 1) await this.close();
     return {
@@ -133,14 +135,15 @@ export class RepositorySource implements BackupSource {
       tail,
       warnings: restoreWarnings(this.state, reader),
       lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
-      inexact: [...consumersOfMoment(this.state, reader), ...rolledBack(reader), ...skipping(reader)],
+      inexact: [...consumersOfMoment(this.state, reader), ...atFloors, ...skipping(reader)],
     };
   }
 
   async consumers(): Promise<readonly ArchivedConsumer[]> {
-    const { record, lastSequence } = await this.#open();
-    return archivedConsumers(record.consumers, Math.max(record.through, lastSequence)).map((consumer, index) => {
-      const state = storedState(record.consumers[index] as StoredConsumer);
+    const reader = await this.#open();
+    const stored = await consumersWithStartFloors(reader);
+    return archivedConsumers(stored, Math.max(reader.record.through, reader.lastSequence)).map((consumer, index) => {
+      const state = storedState(stored[index] as StoredConsumer);
       return state === undefined ? consumer : { ...consumer, state };
     });
   }
@@ -224,8 +227,8 @@ const lastOlder =
     );
 
 /** Consumers whose unacknowledged messages the server did not name. */
-const rolledBack = ({ record }: StreamReader): readonly ConsumerOutcome[] =>
-  record.consumers
+const rolledBack = (consumers: readonly StoredConsumer[]): readonly ConsumerOutcome[] =>
+  consumers
     .filter(({ exactState }) => exactState === undefined)
     .flatMap((one) => redeliveryNotes(one).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
 

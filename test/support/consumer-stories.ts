@@ -32,8 +32,13 @@ export class ConsumerScene extends UndoScene {
     this.#stage = stage;
   }
 
-  static async open(name: string, stage: ConsumerStage, ship: Settings = {}): Promise<ConsumerScene> {
-    const scene = await new ConsumerScene(name, stage).create();
+  static async open(
+    name: string,
+    stage: ConsumerStage,
+    ship: Settings = {},
+    stream: Settings = {},
+  ): Promise<ConsumerScene> {
+    const scene = await new ConsumerScene(name, stage).create(stream);
     await scene.apply("ship", ship);
     await scene.apply("bill");
     await scene.send(30);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchConsumer as consumer, sketchTime as time } from "../../../test/support/sketch-consumer.ts";
+import { encodeConsumerState, pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamState } from "../../jetstream/api-types.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
@@ -52,6 +53,26 @@ describe("the positions that consumers have lost", () => {
     assert.deepEqual(told([young], { consumers: [consumer({ ...fromNew, position: 230, deliveries: 30 })] }), [
       "created-anew 150",
     ]);
+  });
+
+  it("CU-08: sees a consumer go back although a pending message has kept its floor at the start", () => {
+    const state = encodeConsumerState({
+      delivered: { consumer: 150, stream: 150 },
+      ackFloor: { consumer: 0, stream: 0 },
+      pending: pendingAcks([[1, 1, 0n]]),
+      redelivered: redelivered([]),
+    });
+    const stuck = {
+      ...old,
+      ack_floor: { consumer_seq: 0, stream_seq: 0 },
+      num_ack_pending: 1,
+      exactState: Buffer.from(state).toString("base64"),
+    };
+    const consumers = [consumer({ position: 0 })];
+    const [former] = remembered([stuck], { consumers });
+    assert.deepEqual([former?.cause, former?.aboveFloor?.exact], ["went-back", { upTo: 150, pending: [[1, 1]] }]);
+    assert.deepEqual(told([stuck], { consumers: [stuck] }), []);
+    assert.deepEqual(told([stuck], { consumers, restores: [merge] }), [], "a swap may restart it at its floor");
   });
 
   it("CU-02: takes no ordinary day for a lost position", () => {

@@ -6,6 +6,7 @@ import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { ConsumerStart, FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
+import { progressAboveFloor } from "./progress-above-floor.ts";
 
 /** A consumer that nobody has put back for this long was meant to change. */
 const rememberedMs = 30 * dayMs;
@@ -97,10 +98,15 @@ export function sighting(
 ): Omit<FormerConsumer, "cause" | "foundAt"> {
   const { name, config, created } = consumer;
   const own = { position: positionOf(consumer), backup: takenAt, lastTime: record.state.last_ts };
-  const { position, backup, lastTime } =
-    record.former?.find((one) => one.name === name && one.cause === "ahead") ?? own;
-  return { name, config: withoutHold(config), created, position, backup, lastTime };
+  const beforeAhead = record.former?.find((one) => one.name === name && one.cause === "ahead");
+  const { position, backup, lastTime } = beforeAhead ?? own;
+  const aboveFloor = beforeAhead ? beforeAhead.aboveFloor : progressAboveFloor(consumer);
+  return { name, config: withoutHold(config), created, position, backup, lastTime, ...(aboveFloor && { aboveFloor }) };
 }
+
+/** The furthest position that an undo can give back. */
+const furthestPosition = ({ position, aboveFloor }: Pick<FormerConsumer, "position" | "aboveFloor">): number =>
+  Math.max(position, aboveFloor?.exact?.upTo ?? 0);
 
 /** A consumer that is or was ahead, with the position that it had in the last backup, or else the stream's start. Pure. */
 export function beforeSkipping(
@@ -155,7 +161,11 @@ function causeOf(
   );
   if (placed && Date.parse(successor.created) <= Date.parse(placed.at)) return undefined;
   if (isCreatedAgain(old, successor, now.sequences)) return "created-anew";
-  return successor.delivered.stream_seq < positionOf(old) && !placed ? "went-back" : undefined;
+  // A swap for another consumer may have restarted this one at its floor.
+  const wasSwapped = before.restores.some(({ action }) => action === "merge");
+  const aboveFloor = wasSwapped ? undefined : progressAboveFloor(old);
+  const hasGoneBack = successor.delivered.stream_seq < furthestPosition({ position: positionOf(old), aboveFloor });
+  return hasGoneBack && !placed ? "went-back" : undefined;
 }
 
 /** Up to 2.12, an update and a restart change the time of creation too. So the counts have to show it as well. Pure. */
@@ -196,14 +206,11 @@ function startOf({ config, created, delivered }: ConsumerInfo): ConsumerStart {
 }
 
 /** A successor that has skipped nothing needs no undo once it has caught up. A work queue has only unfinished jobs. */
-function stillMatters(
-  { cause, position, next, backlog }: FormerConsumer,
-  live: ConsumerInfo | undefined,
-  { retention }: StreamConfig,
-): boolean {
+function stillMatters(former: FormerConsumer, live: ConsumerInfo | undefined, { retention }: StreamConfig): boolean {
+  const { cause, position, next, backlog } = former;
   // A person who deletes a consumer that was ahead has chosen another position.
   if (cause === "ahead") return live !== undefined && live.delivered.stream_seq + 1 >= (next?.start.sequence ?? 0);
   if (!live || !next || backlog) return true;
   const hasSkipped = (next.start.sequence ?? Number.POSITIVE_INFINITY) > position + 1;
-  return retention !== "workqueue" && (hasSkipped || live.delivered.stream_seq < position);
+  return retention !== "workqueue" && (hasSkipped || live.delivered.stream_seq < furthestPosition(former));
 }

@@ -12,6 +12,7 @@ import { ArchiveCheck, type RunningCheck } from "../../archive/check/archive-che
 import { RelightError } from "../../errors.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import type { Description } from "../../formats/natsarc/encode-natsarc.ts";
+import { unreadStream, withStartFloors } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
 import { type Captured, captureStream } from "../../jetstream/capture/capture-stream.ts";
@@ -48,7 +49,7 @@ const progressEveryMs = 100;
  */
 export async function captureArchive(session: Session, options: CaptureArchiveOptions): Promise<ReceivedArchive> {
   const { api, apiOptions } = session;
-  const { stream, signal, consumerInfos } = options;
+  const { stream, signal } = options;
   const partial = join(options.path, "archive.partial");
   let check: RunningCheck | undefined;
   let stopReporting: (() => void) | undefined;
@@ -57,6 +58,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
     const info = await api.streamInfo(stream);
     const began = currentDate(options);
     const { state } = info;
+    const consumerInfos = await withStartFloors(options.consumerInfos, unreadStream(state));
     const consumers = capturedConsumers(consumerInfos, state.last_seq);
     await using file = await SpoolFile.create(partial, { isTemporary: options.readMeanwhile !== undefined });
     const writer = new CaptureWriter(file, [longestState(state, consumers.length), ...consumers]);

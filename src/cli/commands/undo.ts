@@ -30,6 +30,7 @@ interface Flags extends RepositoryFlags {
   readonly key?: readonly string[];
   readonly consumer?: string;
   readonly tail?: boolean;
+  readonly append?: boolean;
   readonly config?: string;
   readonly cancel?: boolean;
   readonly safetyDir?: string;
@@ -59,22 +60,14 @@ export function registerUndo(parent: Command): void {
           "A KV bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
           "that were overwritten or deleted need --at.\n\n" +
           "With --consumer, it puts a consumer back where it was before it was deleted or created again, or at the time of --at.\n" +
-          "No message is changed. The server resets the consumer if it can, and otherwise the stream is built again.",
+          "No message is changed. The server resets the consumer if it can, and otherwise the stream is built again.\n" +
+          "If the reset fails, add --no-append to rebuild the stream instead.",
       )
       .addOption(flagOption("at", "bring back what the stream had at this time; a KV bucket goes back to it"))
       .addOption(flagOption("key"))
       .addOption(flagOption("tail").conflicts(["key", "consumer", "cancel"]))
       .addOption(
-        flagOption("consumer").conflicts([
-          "key",
-          "append",
-          "liftMaxAge",
-          "config",
-          "storage",
-          "replicas",
-          "cluster",
-          "tag",
-        ]),
+        flagOption("consumer").conflicts(["key", "liftMaxAge", "config", "storage", "replicas", "cluster", "tag"]),
       )
       .addOption(flagOption("cancel").conflicts(["at", "key", "consumer", "append", "liftMaxAge"]))
       .addOption(flagOption("streamConfig", "give the stream this configuration (JSON) in a swap"))
@@ -106,7 +99,12 @@ export function registerUndo(parent: Command): void {
   );
 }
 
-function checkFlags(stream: string | undefined, { at, key, cancel, consumer, tail }: Flags): void {
+function checkFlags(stream: string | undefined, { at, key, cancel, consumer, tail, append }: Flags): void {
+  if (consumer !== undefined && append) {
+    throw new RelightError("USAGE", `${Flag.consumer} cannot be used with ${Flag.append}`, {
+      hint: `Leave out ${Flag.append}.`,
+    });
+  }
   if (stream === undefined && consumer !== undefined) {
     throw new RelightError("USAGE", `${Flag.consumer} needs the name of a stream`, {
       hint: hintWith`See which consumers have lost their positions: ${suggested`relight undo`}`,

@@ -1,3 +1,4 @@
+import { effectiveFloor } from "../filestore/consumer-state.ts";
 import { hasRow } from "../filestore/pending-columns.ts";
 import { SubjectPattern } from "../subjects/subject-pattern.ts";
 import { SubjectTable } from "../subjects/subject-table.ts";
@@ -67,12 +68,13 @@ function readerOf({ config, state }: ArchivedConsumer): Reader {
   const filters = given.length > 0 ? given.map((text) => new SubjectPattern(String(text))) : undefined;
   // The consumer has not started. With other deliver policies its start depends on the stream.
   if (!state) return { filters, needs: () => start === "all" || start === undefined };
-  const { ackFloor, delivered, pending, redelivered } = state;
+  const { delivered, pending, redelivered } = state;
+  const floor = effectiveFloor(state);
   const explicit = policy === "explicit";
   return {
     filters,
     needs: (sequence) =>
-      (sequence > ackFloor.stream && (!explicit || sequence > delivered.stream || hasRow(pending, sequence))) ||
+      (sequence > floor && (!explicit || sequence > delivered.stream || hasRow(pending, sequence))) ||
       // Messages that reached their maximum number of deliveries stay in the stream.
       hasRow(redelivered, sequence),
   };

@@ -113,3 +113,13 @@ export function encodeConsumerState(state: ConsumerState): Uint8Array {
   }
   return writer.finish();
 }
+
+/**
+ * The sequence up to which a consumer needs no message. Up to 2.12, the stored floor stays 0 while the first delivered
+ * message is pending, even if the consumer started in the middle of the stream. Pure.
+ */
+export function effectiveFloor({ ackFloor, pending, redelivered }: ConsumerState): number {
+  const [firstPending] = pending.stream;
+  if (ackFloor.stream > 0 || firstPending === undefined) return ackFloor.stream;
+  return Math.min(firstPending, redelivered.stream[0] ?? firstPending) - 1;
+}

@@ -23,7 +23,7 @@ export interface ConsumerMove {
   readonly position: number;
   /**
    * Set if it keeps the progress that it has made: it is at `least` or further on, and gets the runs of sequences in
-   * `pending` as redeliveries.
+   * `pending` as redeliveries. With the cause `time`, it is exactly at `least`.
    */
   readonly kept?:
     | { readonly least: number; readonly pending: readonly (readonly [first: number, last: number])[] }
@@ -44,4 +44,6 @@ export interface ConsumerMove {
   readonly isEstimate: boolean;
   /** Why it gets no redeliveries, although going back repeats messages: one of its settings, or `keep-order`, for example. */
   readonly because?: string | undefined;
+  /** The server could reset it, but that would repeat the messages that it acknowledged after a pending one. */
+  readonly avoidsReset?: true | undefined;
 }

@@ -113,6 +113,22 @@ export interface FormerConsumer {
   readonly next?: { readonly created: string; readonly start: ConsumerStart } | undefined;
   /** Of one that is ahead: it has had so many deliveries since that position. */
   readonly deliveries?: number | undefined;
+  /** Set if messages were pending. `position` is then only the ack floor. */
+  readonly aboveFloor?: ProgressAboveFloor | undefined;
+}
+
+/** What a consumer with pending messages had done beyond its ack floor. */
+export interface ProgressAboveFloor {
+  readonly lastDelivered: number;
+  /** Deliveries since the floor, including redeliveries. */
+  readonly deliveries: number;
+  readonly pendingCount: number;
+  /** The server reported floor 0 instead of the consumer's start. */
+  readonly isFloorUnset?: true | undefined;
+  /** From the exact state: it had acknowledged all its messages up to `upTo`, except the runs in `pending`. */
+  readonly exact?:
+    | { readonly upTo: number; readonly pending: readonly (readonly [first: number, last: number])[] }
+    | undefined;
 }
 
 /** The first message that a consumer was to get: by its sequence, or else by its time. */

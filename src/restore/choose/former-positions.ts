@@ -1,10 +1,4 @@
-import {
-  formerConsumers,
-  isCreatedAgain,
-  isOfApplication,
-  positionOf,
-  sighting,
-} from "../../backup/loss/former-consumers.ts";
+import { formerConsumers, isCreatedAgain, isOfApplication, sighting } from "../../backup/loss/former-consumers.ts";
 import { findConsumersAhead } from "../../backup/repository/consumers-ahead.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -86,9 +80,9 @@ export async function withFollowedPosition(
       found !== undefined &&
       Date.parse(found.consumer.created) < Date.parse(former.next?.created ?? former.foundAt) &&
       !isCreatedAgain(best.consumer, found.consumer) &&
-      positionOf(found.consumer) >= best.seen.position;
+      found.consumer.delivered.stream_seq >= best.consumer.delivered.stream_seq;
     if (found && isSame) [best, low] = [found, middle];
     else high = middle;
   }
-  return { ...former, ...best.seen };
+  return { ...former, ...best.seen, aboveFloor: best.seen.aboveFloor };
 }

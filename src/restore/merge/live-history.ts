@@ -9,10 +9,12 @@ import type { StreamEnd } from "../../formats/edit/stream-editor.ts";
 import { MessageBatches, messagesOf } from "../../formats/message-batches.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { withStartFloors } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
+import { searchedStream } from "../../source/merge/merge-histories.ts";
 import { currentDate } from "../../system/context.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 
@@ -54,7 +56,9 @@ export async function liveHistory(session: Session, seen: StreamInfo, signal?: A
     read: (take, options) => readLive(session, info, take, options),
     close: async () => {},
   };
-  return { ...(await openHistory(source, signal)), info, reported };
+  const history = await openHistory(source, signal);
+  const withFloors = await withStartFloors(reported, searchedStream(history, signal));
+  return { ...history, consumers: archivedConsumers(withFloors, state.last_seq), info, reported };
 }
 
 /** A stream that does not exist. */

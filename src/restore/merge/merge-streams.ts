@@ -30,7 +30,7 @@ import type { PlannedAppend } from "./append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "./append/receipts.ts";
 import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-way.ts";
-import { resetConsumer } from "./consumers/reset-consumer.ts";
+import { resetConsumer, withSwapOffer } from "./consumers/reset-consumer.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
@@ -325,7 +325,11 @@ export class StreamMerges implements Work {
     const { session, context } = this.#job;
     const { plan } = planned.prepared;
     const started = clockOf(context).now();
-    const notes = await resetConsumer(context, session.api, planned.live?.info as StreamInfo, move);
+    const notes = await resetConsumer(context, session.api, planned.live?.info as StreamInfo, move).catch(
+      (error: unknown) => {
+        throw withSwapOffer(error, plan.stream, this.#job.choices);
+      },
+    );
     const info = await session.api.streamInfo(plan.stream);
     await this.#record(planned, { info });
     const outcome = { mismatches: [], consumers: [], arrived: 0, notes };

@@ -1,8 +1,9 @@
 import { archivedConsumers } from "../../archive/captured-state.ts";
+import { withStartFloors } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { History } from "../../source/merge/history.ts";
-import { applyMerge, findMerge, type Merged } from "../../source/merge/merge-histories.ts";
+import { applyMerge, findMerge, type Merged, searchedStream } from "../../source/merge/merge-histories.ts";
 import type { Context } from "../../system/context.ts";
 import type { Findings } from "../plan/fault.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
@@ -105,7 +106,8 @@ export class MergedContent implements SwapContent {
   /** `before`: what comes before it, unless it is the stream that the plan has seen. */
   async #step({ info, saved, consumers }: TakenStream, before: History | undefined): Promise<MergedStep> {
     const { merge } = this.#planned;
-    const history = withConsumers(await saved.history(), consumers);
+    const savedHistory = await saved.history();
+    const history = withConsumers(savedHistory, await withStartFloors(consumers, searchedStream(savedHistory)));
     if (!before) {
       // A mirror that was empty has begun to copy what its backup has.
       const hasBegun = info.config.mirror && merge.alignment.newer.last > 0 && history.sequences.count > 0;

@@ -1,6 +1,11 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { withPosition } from "../../formats/edit/edit-consumers.ts";
-import { type ConsumerState, pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
+import {
+  type ConsumerState,
+  effectiveFloor,
+  pendingAcks,
+  redelivered,
+} from "../../formats/filestore/consumer-state.ts";
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
@@ -166,7 +171,7 @@ function mergeOne(
   const waiting = alignment.newer.placeAll(pendingOf(state).intersection(newer.sequences));
   const open = wanted.upTo(position).union(waiting);
   // A purge of some subjects can move the floor over messages that stay, so the floor of the backup counts too.
-  const oldFloor = before?.state && alignment.older.place(before.state.ackFloor.stream);
+  const oldFloor = before?.state && alignment.older.place(effectiveFloor(before.state));
   const passed = oldFloor === undefined ? 0 : alignment.newer.placeAll(newer.sequences).above(oldFloor).first;
   const back = Math.min(open.first, passed || open.first) - 1;
   const between = open.count > 0 ? sequences.upTo(position).above(back).difference(open).count : 0;
@@ -250,7 +255,10 @@ export function stateAt(
   waiting: SequenceRanges,
 ): ConsumerState {
   const pending = new PendingColumns(waiting.count);
-  const floor = waiting.count > 0 ? state.ackFloor.consumer : state.delivered.consumer;
+  const acknowledged = waiting.count > 0 ? state.ackFloor.consumer : state.delivered.consumer;
+  // This consumer does need the stream's first message, so its floor must not look unset: see `hasUnsetFloor`.
+  const wouldLookUnset = waiting.first === 1 && (config.deliver_policy ?? "all") !== "all";
+  const floor = wouldLookUnset ? Math.max(1, acknowledged) : acknowledged;
   let delivery = floor;
   // The first wait has to be over, or the server would hold the messages back.
   const waitNs = Math.max(

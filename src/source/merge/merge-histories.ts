@@ -4,6 +4,7 @@ import { consumerFacts, factsOfSequences } from "../../formats/directory/archive
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { SearchedStream } from "../../jetstream/ack-floor.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { isLasting } from "../../jetstream/held-consumer.ts";
@@ -220,6 +221,11 @@ export async function selected(
   await drain(readOnly(source, among, take, { signal }));
   return found;
 }
+
+export const searchedStream = (history: History, signal?: AbortSignal): SearchedStream => ({
+  sequences: history.sequences,
+  select: (among, subjects) => selected(history, among, { subjects }, signal),
+});
 
 const share = ({ sequences }: History, count: number, whole: number): number =>
   Math.round((whole * count) / Math.max(1, sequences.count));

@@ -1,5 +1,6 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { withPosition } from "../../formats/edit/edit-consumers.ts";
+import { effectiveFloor } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt } from "./merge-consumers.ts";
@@ -47,9 +48,11 @@ function placeOf(
   sequences: SequenceRanges,
 ): [number, SequenceRanges] {
   // The merge may owe it still older messages.
-  const floor = cause === "ahead" && state ? Math.min(position, state.ackFloor.stream) : position;
+  const floor = cause === "ahead" && state ? Math.min(position, effectiveFloor(state)) : position;
   if (!kept) return [floor, new SequenceRanges()];
+  const pending = SequenceRanges.from(kept.pending).intersection(sequences);
+  // A replay discards the progress since the backup.
+  if (cause === "time") return [kept.least, pending];
   const inFlight = state ? pendingOf(state).above(kept.least) : new SequenceRanges();
-  const pending = SequenceRanges.from(kept.pending).intersection(sequences).union(inFlight);
-  return [Math.max(kept.least, state?.delivered.stream ?? 0), pending];
+  return [Math.max(kept.least, state?.delivered.stream ?? 0), pending.union(inFlight)];
 }

@@ -25,7 +25,7 @@ const fromNew = { after: 200, position: 210, delivered: 210 };
 const decide = (situation: MoveSituation): MoveDecision => decideMove(situation, gapsOf(situation));
 
 function told(changes: Partial<MoveSituation>): object {
-  const { way, position, kept, because, ...sets } = decide({ ...usual, ...changes });
+  const { way, position, kept, because, avoidsReset: _, ...sets } = decide({ ...usual, ...changes });
   const counts = Object.entries(sets).flatMap(([name, { count }]) => (count > 0 ? [[name, count]] : []));
   const how = { ...(kept?.pending.length && { pending: kept.pending }), ...(because && { because }) };
   return { way, position, ...how, ...Object.fromEntries(counts) };
@@ -55,6 +55,30 @@ describe("where an undo puts a consumer", () => {
       again: 35,
       gone: 20,
     });
+  });
+
+  it("CU-08: replays what was acknowledged above a message that is still pending", () => {
+    const former = [{ after: 0, position: 150, mayHaveReached: 151 }];
+    const live = { after: 0, position: 150, delivered: 205 };
+    assert.deepEqual(told({ cause: "time", former, live, resetsFrom: 0 }), { way: "reset", position: 150, again: 55 });
+  });
+
+  it("CU-08: counts the progress of a successor whose first message is pending", () => {
+    const live = { after: 200, position: 200, delivered: 210 };
+    const counts = { way: "swap", position: 150, missed: 50 };
+    assert.deepEqual(told({ live }), { ...counts, pending: [[151, 200]], unsure: 60 });
+    assert.equal(decide({ ...usual, live }).kept?.least, 200);
+    assert.deepEqual(told({ live, keepOrder: true }), { ...counts, unsure: 50, again: 10, because: "keep-order" });
+  });
+
+  it("CU-08: swaps instead of resetting if a reset would repeat many acknowledged messages", () => {
+    const deleted = (lastAcknowledged: number): Partial<MoveSituation> => {
+      const aboveFloor = { acknowledged: upTo(lastAcknowledged, 12), maxCount: lastAcknowledged - 11 };
+      return { former: [{ after: 0, position: 10, mayHaveReached: 10, aboveFloor }], live: undefined, resetsFrom: 0 };
+    };
+    assert.deepEqual(told(deleted(200)), { way: "swap", position: 10, pending: [[11, 11]] });
+    assert.deepEqual(told(deleted(20)), { way: "reset", position: 10, again: 9 });
+    assert.deepEqual(told({ ...deleted(200), keepOrder: true }), { way: "reset", position: 10, again: 189 });
   });
 
   it("CU-03: finds the messages between the creation of a successor and its first delivery, by its count", () => {

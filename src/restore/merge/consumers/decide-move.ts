@@ -9,6 +9,8 @@ export interface Tenure {
   readonly position: number;
   /** It may have gone on up to this sequence after its last backup. */
   readonly mayHaveReached: number;
+  /** What it has acknowledged above `position`. `maxCount` is a limit for those that match its filter. */
+  readonly aboveFloor?: { readonly acknowledged: SequenceRanges; readonly maxCount: number } | undefined;
 }
 
 /** All that decides where a consumer goes. */
@@ -33,7 +35,7 @@ export interface MoveSituation {
 /** Sets of the stream's sequences. They include those that the consumer's filter leaves out. */
 export type MoveSets = Readonly<Record<"missed" | "again" | "unsure" | "skipped" | "gone", SequenceRanges>>;
 
-export interface MoveDecision extends Pick<ConsumerMove, "position" | "kept" | "because">, MoveSets {
+export interface MoveDecision extends Pick<ConsumerMove, "position" | "kept" | "because" | "avoidsReset">, MoveSets {
   /** `none`: it is where it should be. */
   readonly way: "none" | "reset" | "swap";
 }
@@ -47,7 +49,9 @@ const unionOf = (sets: readonly SequenceRanges[]): SequenceRanges =>
 /** The sequences that are finished, as far as the backups and the live consumer show. A time takes back all since then. */
 function finished({ cause, former, live, sequences, lastSequence, isWorkQueue }: MoveSituation): SequenceRanges {
   const tenures = [...former, ...(live && cause !== "time" ? [live] : [])];
-  const all = unionOf(tenures.map(({ after, position }) => between(after, position))).upTo(lastSequence);
+  const upToFloors = tenures.map(({ after, position }) => between(after, position));
+  const aboveFloors = former.map(({ aboveFloor }) => aboveFloor?.acknowledged ?? new SequenceRanges());
+  const all = unionOf([...upToFloors, ...aboveFloors]).upTo(lastSequence);
   // A work queue keeps no finished job.
   return isWorkQueue ? all.difference(sequences) : all;
 }
@@ -62,34 +66,64 @@ function reached(situation: MoveSituation): number {
 export const gapsOf = (situation: MoveSituation): SequenceRanges =>
   situation.sequences.upTo(reached(situation)).difference(finished(situation));
 
+/** A reset blocks no publisher, so it is preferred to a swap if it repeats at most this many acknowledged messages. */
+const maxRepeatsOfReset = 100;
+
+/**
+ * The messages between the live consumer's floor and its last delivery. It has received them all, and the server does not
+ * say which ones it has acknowledged. In a work queue they are all pending, so a move changes nothing for them.
+ */
+function aboveLiveFloor({ live, sequences, isWorkQueue }: MoveSituation): SequenceRanges {
+  return live && !isWorkQueue ? sequences.above(live.position).upTo(live.delivered) : new SequenceRanges();
+}
+
 /** `gaps`: those of {@link gapsOf} that match the consumer's filter. Pure. */
 export function decideMove(situation: MoveSituation, gaps: SequenceRanges): MoveDecision {
   const { cause, sequences, lastSequence, former, live, isWorkQueue } = situation;
+  const isReplay = cause === "time";
+  const none = new SequenceRanges();
   const done = finished(situation);
   const lastDone = done.intersection(sequences).last;
   const owed = gaps.union(sequences.above(reached(situation)));
   const position = gaps.count > 0 ? gaps.first - 1 : Math.min(done.last, (owed.first || lastSequence + 1) - 1);
-  const passed = owed.upTo(live?.position ?? 0);
+  const aboveFloor = aboveLiveFloor(situation);
+  const lastPassed = Math.max(live?.position ?? 0, isReplay ? aboveFloor.last : 0);
+  const passed = owed.upTo(lastPassed);
   const isAhead = live !== undefined && live.delivered > lastSequence;
   const mayHaveHad = unionOf(former.map((one) => between(one.position, one.mayHaveReached)));
-  const hadSince = cause === "time" && live ? between(live.after, live.position) : new SequenceRanges();
-  const repeated = done.intersection(sequences).above(position);
+  const hadSince = isReplay && live ? between(live.after, lastPassed) : none;
+  const liveProgress = !isReplay && passed.count > 0 ? aboveFloor.above(position) : none;
+  const repeated = done.intersection(sequences).above(position).union(liveProgress);
+  const upcoming = sequences.above(live?.delivered ?? lastSequence);
+  const needsMove = !live || isAhead || passed.count + done.upTo(position).intersection(upcoming).count > 0;
+
+  // A reset sets one position, so it cannot keep the acknowledgements above a pending message. A swap can.
+  const obstacle = whyNoRedeliveries(situation, gaps);
+  const acksAboveFloor = Math.min(repeated.count, Math.max(0, ...former.map((one) => one.aboveFloor?.maxCount ?? 0)));
+  const prefersSwap = !obstacle && !isAhead && acksAboveFloor > (needsMove ? maxRepeatsOfReset : 0);
   const canReset = position >= (situation.resetsFrom ?? Number.POSITIVE_INFINITY);
-  const because = repeated.count > 0 && !canReset ? whyNoRedeliveries(situation, gaps) : undefined;
-  const redelivers = repeated.count > 0 && !canReset && !because && !isAhead;
-  const skipped = (redelivers ? done : done.upTo(position))
-    .intersection(sequences)
-    .above(live?.delivered ?? lastSequence);
-  const isForward = gaps.count === 0 && passed.count === 0 && !isAhead && cause !== "time";
-  const hasWork = !live || isAhead || passed.count + skipped.count > 0;
+  const resets = canReset && !prefersSwap;
+  const because = repeated.count > 0 && !resets ? obstacle : undefined;
+  const redelivers = repeated.count > 0 && !resets && !because && !isAhead;
+
+  const skipped = (redelivers ? done : done.upTo(position)).intersection(upcoming);
+  const isForward = gaps.count === 0 && passed.count === 0 && !isAhead && !isReplay;
+  const least = redelivers ? Math.max(lastDone, gaps.last) : position;
+  const replayed = passed.intersection(hadSince);
+  const way = resets ? "reset" : "swap";
   return {
-    way: !hasWork ? "none" : canReset ? "reset" : "swap",
+    way: needsMove || skipped.count > 0 ? way : "none",
     position,
-    kept: redelivers || isForward ? { least: redelivers ? lastDone : position, pending: [...gaps] } : undefined,
+    kept: redelivers || isForward ? { least, pending: [...gaps] } : undefined,
     because,
+    ...(canReset && prefersSwap && { avoidsReset: true }),
     missed: passed.difference(hadSince),
-    again: redelivers ? new SequenceRanges() : repeated.union(passed.intersection(hadSince)),
-    unsure: owed.intersection(mayHaveHad).difference(hadSince),
+    again: redelivers ? replayed : repeated.union(replayed),
+    // Without its exact state, a swap restarts the live consumer at its floor.
+    unsure: owed
+      .intersection(mayHaveHad)
+      .difference(hadSince)
+      .union(redelivers ? liveProgress : none),
     skipped,
     // The jobs that a work queue lacks were most likely finished.
     gone:

@@ -1,13 +1,14 @@
 import { positionOf } from "../../../backup/loss/former-consumers.ts";
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
-import type { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { findStartFloor } from "../../../jetstream/ack-floor.ts";
 import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.ts";
 import { filtersOf } from "../../../jetstream/consumer-filters.ts";
 import type { ServerVersion } from "../../../jetstream/server-version.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import type { ConsumerStart, FormerConsumer } from "../../../repository/snapshots/stream-record.ts";
 import { firstSince, type History } from "../../../source/merge/history.ts";
-import { selected } from "../../../source/merge/merge-histories.ts";
+import { searchedStream, selected } from "../../../source/merge/merge-histories.ts";
 import type { Shifts } from "../../../source/merge/shifts.ts";
 import type { GoBackReason } from "../../../source/merge/why-go-back.ts";
 import type { ConsumerUndo } from "../../plan/choices.ts";
@@ -29,7 +30,7 @@ export interface MoveGround {
   /** Where the live messages are in it. */
   readonly shifts: Pick<Shifts, "place" | "last">;
   readonly consumers: readonly ConsumerInfo[];
-  /** Undefined if the stream is swapped anyway. */
+  /** Undefined if the stream is swapped anyway, or the operator has asked for a swap. */
   readonly version: ServerVersion | undefined;
   readonly keepOrder: boolean;
   readonly noRedeliveries: GoBackReason | undefined;
@@ -47,7 +48,7 @@ const mostCounted = { messages: 100_000, bytes: 256 * 1024 * 1024 };
 /** Plans the undo of one consumer. It reads messages only for times and filters. Throws what the stream's source throws. */
 export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<PlannedMove> {
   const { name, former, isToTime } = undo;
-  const { stream, shifts, signal } = ground;
+  const { stream, signal } = ground;
   const info = ground.consumers.find((one) => one.name === name);
   const [first, last] = [former[0], former.at(-1)] as [FormerConsumer, FormerConsumer];
   const config = info?.config ?? last.config;
@@ -67,11 +68,7 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
     lastSequence: stream.lastSequence,
     isWorkQueue: stream.description.config.retention === "workqueue",
     former: tenures,
-    live: info && {
-      after: starts.at(-1)?.after ?? 0,
-      position: shifts.place(positionOf(info)),
-      delivered: shifts.place(info.delivered.stream_seq),
-    },
+    live: info && liveTenure(info, starts.at(-1)?.after ?? 0, ground),
     config,
     resetsFrom: await resetsFrom(config, ground),
   };
@@ -83,8 +80,10 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
   const { position, kept, because } = decision;
   const isInPlace = situation.live && situation.live.delivered <= stream.lastSequence;
   const changes = count("missed") + count("again") + count("skipped");
+  const hasNothingToReplay = isToTime === true && info !== undefined && isUnchanged(last, info);
+  const liveRepeats = situation.live ? situation.live.delivered - situation.live.position : 0;
   return {
-    way: isInPlace && changes === 0 ? "none" : decision.way,
+    way: isInPlace && (changes === 0 || hasNothingToReplay) ? "none" : decision.way,
     move: {
       name,
       cause: situation.cause,
@@ -95,14 +94,29 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
       kept,
       missed: count("missed"),
       again: count("again"),
-      unsure: Math.min(count("unsure"), deliveriesOf(former)),
+      unsure: Math.min(count("unsure"), deliveriesOf(former) + liveRepeats),
       skipped: count("skipped"),
       gone: Math.max(decision.gone.count, droppedWith(former, stream)),
       mayBeFewerGone: subjects.length > 0 || former.some(({ backlog }) => backlog),
       isEstimate,
       because,
+      ...(decision.avoidsReset && { avoidsReset: true }),
     },
   };
+}
+
+/** `after`: where the live consumer began. */
+function liveTenure(info: ConsumerInfo, after: number, { shifts }: MoveGround): MoveSituation["live"] {
+  const delivered = shifts.place(info.delivered.stream_seq);
+  // It has passed all messages before its start, even if a pending message keeps its floor below that.
+  const position = Math.max(shifts.place(positionOf(info)), Math.min(after, delivered));
+  return { after, position, delivered };
+}
+
+/** Whether a consumer with pending messages has neither received a new message nor acknowledged one since its backup. */
+function isUnchanged({ position, aboveFloor, next }: FormerConsumer, info: ConsumerInfo): boolean {
+  if (!aboveFloor || next || position !== positionOf(info)) return false;
+  return aboveFloor.lastDelivered === info.delivered.stream_seq && aboveFloor.pendingCount === info.num_ack_pending;
 }
 
 /** What an interest stream has dropped with earlier consumers. A successor seems to have passed those messages. */
@@ -122,15 +136,38 @@ function isTooMuch({ count }: SequenceRanges, { description, sequences }: Histor
 }
 
 /** `after`: where it began. `next`: where its successor did. */
-async function tenureOf(one: FormerConsumer, after: number, next: Start, { stream }: MoveGround): Promise<Tenure> {
+async function tenureOf(one: FormerConsumer, after: number, next: Start, ground: MoveGround): Promise<Tenure> {
+  const { stream } = ground;
   // The stream may have gone back since that backup, and have given the same sequences to other messages.
   const known = await lastBefore(stream, (parseRfc3339(one.lastTime ?? "") ?? 0n) + 1n);
   const end = one.cause === "ahead" ? undefined : parseRfc3339(one.next?.created ?? one.foundAt);
   const reached = end === undefined ? stream.lastSequence : await lastBefore(stream, end);
   return {
     after,
-    position: Math.min(one.position, known),
+    position: Math.min(await findFloor(one, ground), known),
     mayHaveReached: Math.max(reached, next.isSure ? 0 : next.after),
+    // A consumer that was ahead gets no redeliveries, so only its floor matters.
+    aboveFloor: one.cause === "ahead" ? undefined : acknowledgedAboveFloor(one, after, known),
+  };
+}
+
+/** The ack floor of a former consumer, or its start if the server had not set the floor yet. */
+async function findFloor({ position, aboveFloor, config }: FormerConsumer, ground: MoveGround): Promise<number> {
+  if (!aboveFloor?.isFloorUnset) return position;
+  const firstPending = aboveFloor.exact?.pending[0]?.[0];
+  if (firstPending !== undefined) return firstPending - 1;
+  return await findStartFloor(config, aboveFloor, searchedStream(ground.stream, ground.signal));
+}
+
+/** Only sequences above `after` and up to `lastKnown` count. */
+function acknowledgedAboveFloor(former: FormerConsumer, after: number, lastKnown: number): Tenure["aboveFloor"] {
+  if (!former.aboveFloor?.exact) return undefined;
+  const { exact, deliveries, pendingCount } = former.aboveFloor;
+  const [first, last] = [Math.max(after, former.position) + 1, Math.min(exact.upTo, lastKnown)];
+  const delivered = SequenceRanges.from(first <= last ? [[first, last]] : []);
+  return {
+    acknowledged: delivered.difference(SequenceRanges.from(exact.pending)),
+    maxCount: deliveries - pendingCount,
   };
 }
 

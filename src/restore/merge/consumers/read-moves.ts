@@ -27,7 +27,7 @@ interface MovesCase {
 /** Plans the consumer that a person has named, or else those that skip messages. Throws what the sources throw. */
 export async function readMoves(
   { found, live, backups, version }: MovesCase,
-  options: Context & Pick<Choices, "consumer" | "keepOrder">,
+  options: Context & Pick<Choices, "consumer" | "keepOrder" | "append">,
 ): Promise<PlannedMoves | undefined> {
   const { consumer, signal } = options;
   const undos = consumer ? [consumer] : await findSkipping({ found, live, backups }, currentDate(options));
@@ -38,7 +38,7 @@ export async function readMoves(
     stream: consumer ? live : applyMerge(found, live),
     shifts,
     consumers: live.reported,
-    version: consumer ? version : undefined,
+    version: consumer && options.append !== false ? version : undefined,
     keepOrder: options.keepOrder === true,
     noRedeliveries: found.startsAtFloors ? "restore" : shifts.last > 0 ? "late-acks" : undefined,
     signal,

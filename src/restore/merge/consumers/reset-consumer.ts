@@ -1,4 +1,7 @@
-import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
+import { hintOf, ignoring, isRelightError, RelightError } from "../../../errors.ts";
+import { Flag } from "../../../hints/flag.ts";
+import { hintWith } from "../../../hints/hint.ts";
+import { suggested } from "../../../hints/shell-command.ts";
 import { gotNoAnswer, hasErrCode } from "../../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
@@ -8,6 +11,7 @@ import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts
 import { type Context, clockOf, uncancelled } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
 import { countText } from "../../../text/text.ts";
+import type { Choices } from "../../plan/choices.ts";
 import { recreatedConsumer } from "../../send/publish/recreate-consumers.ts";
 import { planOutdated } from "../../swap/swap-errors.ts";
 
@@ -49,6 +53,22 @@ export async function resetConsumer(
   if (!live)
     return [...(await resume(api, stream, move)), "restart its workers if they take no messages within a minute"];
   return goneOnNotes(move, live);
+}
+
+/** Adds the command for a swap to the error of a failed reset. Pure. */
+export function withSwapOffer(error: unknown, stream: string, choices: Choices): unknown {
+  const { consumer, keepOrder, safetyDirectory } = choices;
+  const isServerFailure = isRelightError(error, "API_ERROR", "RESTORE_FAILED", "PERMISSION_DENIED");
+  if (!consumer || !(isServerFailure || gotNoAnswer(error))) return error;
+  const at = consumer.isToTime ? consumer.former[0]?.foundAt : undefined;
+  const typed = [Flag.noAppend, ...(keepOrder ? [Flag.keepOrder] : [])];
+  const command = suggested`relight undo ${stream} --consumer ${consumer.name} --at ${at} --safety-dir ${safetyDirectory} ${{ typed }}`;
+  const offer = "Or rebuild the stream with a swap, which keeps every message but blocks publishers while it runs:";
+  return new RelightError(error.code, `could not reset consumer "${consumer.name}": ${error.message}`, {
+    cause: error,
+    context: error.context,
+    hint: hintWith`${hintOf(error)} ${offer} ${command}`,
+  });
 }
 
 /** What a consumer repeats beyond its plan. `last`: the consumer just before it was moved. Pure. */

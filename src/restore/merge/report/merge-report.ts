@@ -74,7 +74,9 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
   }
   const others = unmoved(merge).filter(({ twice }) => twice > 0);
   const swap = [
-    "The server cannot reset this consumer, so it takes a swap, which keeps every message.",
+    move.avoidsReset
+      ? `A reset would repeat acknowledged messages, so the stream will be swapped. To reset anyway, add ${Flag.keepOrder}.`
+      : "The server cannot reset this consumer, so it takes a swap, which keeps every message.",
     ...swapLines(merge),
     ...others.map(
       ({ name, twice }) =>

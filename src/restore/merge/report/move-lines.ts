@@ -6,7 +6,15 @@ import { reasonLines } from "./consumer-lines.ts";
 /** Where a consumer goes, without a full stop. `isDone`: it has gone there. Pure. */
 export function moveText({ name, from, position, backup, kept, cause }: ConsumerMove, isDone = false): string {
   const who = `Consumer "${name}"`;
-  if (kept?.pending.length) return `${who} ${isDone ? "has kept" : "keeps"} its position, and gets what it has missed`;
+  if (kept?.pending.length) {
+    const keepsPosition = cause !== "time" && from !== null && from >= kept.least;
+    if (keepsPosition) return `${who} ${isDone ? "has kept" : "keeps"} its position, and gets what it has missed`;
+    const pending = kept.pending.reduce((count, [first, last]) => count + last - first + 1, 0);
+    const target = `sequence ${groupDigits(kept.least + 1)}, with ${countText(pending, "earlier message")} pending`;
+    if (isDone) return `${who} was set to ${target}`;
+    const action = from === null ? "recreated at" : "set to";
+    return `${who} will be ${action} ${target}${backup === null ? "" : `, as in its backup of ${timeText(backup)}`}`;
+  }
   const next = `goes on at sequence ${groupDigits(position + 1)}`;
   if (isDone) return `${who} ${from === null ? "is back, and " : ""}${next}`;
   const source = backup === null ? "because no backup has its position" : `as in its backup of ${timeText(backup)}`;
@@ -22,8 +30,12 @@ export function deliveryLines(move: ConsumerMove): string[] {
   const { missed, again, unsure, isEstimate, kept, because } = move;
   const repeats = `${capitalized(amount(again, isEstimate))} that it has had will be delivered again.`;
   return [
-    ...(missed > 0 ? [`It gets ${amount(missed, isEstimate)} that it has missed${sequencesText(move)}.`] : []),
-    ...(kept?.pending.length ? [`They come after newer ones. To keep the order, add ${Flag.keepOrder}.`] : []),
+    ...(missed > 0
+      ? [`It gets ${amount(missed, isEstimate)} that it has missed${move.cause === "time" ? "" : sequencesText(move)}.`]
+      : []),
+    ...(missed > 0 && kept?.pending.length
+      ? [`They come after newer ones. To keep the order, add ${Flag.keepOrder}.`]
+      : []),
     ...(again > 0 ? [repeats, ...reasonLines(because)] : []),
     ...(unsure > 0 ? [`It may get ${amount(unsure, true)} twice: no backup shows whether it has had them.`] : []),
     ...(again + unsure === 0 ? ["It gets no message again."] : []),

@@ -1,3 +1,4 @@
+import { hasUnsetFloor } from "../../../jetstream/ack-floor.ts";
 import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
 import { countText } from "../../../text/text.ts";
 import type { Deviation } from "./deviation.ts";
@@ -8,6 +9,8 @@ export interface ConsumerPosition {
   readonly ackFloor: number;
   /** How many messages wait for an acknowledgement. */
   readonly unacknowledged?: number;
+  /** The server reported 0 instead of the consumer's start, which a restore fills in. */
+  readonly isFloorUnset?: true;
 }
 
 /** Only what both sides tell is compared. So a consumer without a position only has to exist. */
@@ -16,9 +19,14 @@ export interface ComparedConsumer {
   readonly position?: ConsumerPosition | undefined;
 }
 
-export const withPosition = ({ name, delivered, ack_floor, num_ack_pending }: ConsumerInfo): ComparedConsumer => ({
-  name,
-  position: { delivered: delivered.stream_seq, ackFloor: ack_floor.stream_seq, unacknowledged: num_ack_pending },
+export const withPosition = (consumer: ConsumerInfo): ComparedConsumer => ({
+  name: consumer.name,
+  position: {
+    delivered: consumer.delivered.stream_seq,
+    ackFloor: consumer.ack_floor.stream_seq,
+    unacknowledged: consumer.num_ack_pending,
+    ...(hasUnsetFloor(consumer) && { isFloorUnset: true }),
+  },
 });
 
 /** `silent`: the names of consumers that exist and do not answer. `firstSequence`: of the found stream. Pure. */
@@ -45,7 +53,9 @@ export function compareConsumers(
 const skipsOnlyGone = (was: ConsumerPosition, is: ConsumerPosition, gone: number): boolean =>
   was.ackFloor < gone && is.ackFloor === gone && is.delivered === Math.max(was.delivered, gone);
 
-function comparePositions(name: string, was: ConsumerPosition, is: ConsumerPosition): readonly Deviation[] {
+function comparePositions(name: string, expected: ConsumerPosition, is: ConsumerPosition): readonly Deviation[] {
+  const isFloorFilledIn = expected.isFloorUnset && is.ackFloor <= expected.delivered - (expected.unacknowledged ?? 0);
+  const was = isFloorFilledIn ? { ...expected, ackFloor: is.ackFloor } : expected;
   const { unacknowledged: waited = is.unacknowledged ?? 0 } = was;
   const { unacknowledged: waiting = waited } = is;
   if (is.delivered === was.delivered && is.ackFloor === was.ackFloor && waiting === waited) return [];

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { type SearchedStream, unreadStream, withStartFloors } from "./ack-floor.ts";
+import type { ConsumerConfig } from "./api-types.ts";
+
+const sequencesOf = (list: readonly number[]): SequenceRanges =>
+  SequenceRanges.from(list.map((sequence) => [sequence, sequence] as const));
+const contiguous = unreadStream({ first_seq: 1, last_seq: 30, messages: 30 });
+
+/** The floor of a consumer that reports floor 0, and sequence 24 as its last delivery. */
+async function findFloor(config: ConsumerConfig, deliveries: number, stream: SearchedStream): Promise<unknown> {
+  const consumer = {
+    config: { deliver_policy: "new", ...config },
+    delivered: { consumer_seq: deliveries, stream_seq: 24 },
+    ack_floor: { consumer_seq: 0, stream_seq: 0 },
+    num_ack_pending: 1,
+  };
+  const [corrected] = await withStartFloors([consumer], stream);
+  return corrected?.ack_floor.stream_seq;
+}
+
+describe("an unset ack floor", () => {
+  it("CU-09: is found by counting the deliveries back over the messages that exist", async () => {
+    assert.equal(await findFloor({}, 4, contiguous), 20);
+    assert.equal(await findFloor({}, 4, { ...contiguous, sequences: sequencesOf([3, 9, 10, 22, 24, 25]) }), 8);
+  });
+
+  it("CU-09: counts only the messages that match the filter", async () => {
+    const matching = sequencesOf([2, 5, 11, 17, 24, 28]);
+    const stream: SearchedStream = { ...contiguous, select: async (among) => among.intersection(matching) };
+    assert.equal(await findFloor({ filter_subject: "a" }, 3, stream), 10);
+  });
+
+  it("is not below the configured start, however many redeliveries there were", async () => {
+    assert.equal(await findFloor({ deliver_policy: "by_start_sequence", opt_start_seq: 21 }, 500, contiguous), 20);
+  });
+
+  it("CU-09: stays 0 where the count proves nothing", async () => {
+    assert.equal(await findFloor({ deliver_policy: "all" }, 4, contiguous), 0);
+    assert.equal(await findFloor({ deliver_policy: "last_per_subject" }, 4, contiguous), 0);
+    assert.equal(await findFloor({ filter_subject: "a" }, 4, contiguous), 0);
+    assert.equal(await findFloor({}, 4, unreadStream({ first_seq: 1, last_seq: 30, messages: 29 })), 0);
+  });
+});

@@ -1,0 +1,90 @@
+import { SequenceRanges } from "../formats/sequence-ranges.ts";
+import type { ConsumerConfig, ConsumerInfo } from "./api-types.ts";
+import { filtersOf } from "./consumer-filters.ts";
+
+type ReportedPosition = Pick<ConsumerInfo, "config" | "delivered" | "ack_floor" | "num_ack_pending">;
+
+/** The messages of a stream, as far as a search for a consumer's start needs them. */
+export interface SearchedStream {
+  readonly sequences: SequenceRanges;
+  /** Returns the messages of `among` that match one of the subjects. Omitting some only makes the result earlier. */
+  readonly select: (among: SequenceRanges, subjects: readonly string[]) => Promise<SequenceRanges>;
+}
+
+export interface DeliveryCount {
+  readonly lastDelivered: number;
+  /** Includes redeliveries. */
+  readonly deliveries: number;
+}
+
+/**
+ * Up to 2.12, the ack floor stays 0 until the first delivered message is acknowledged, wherever the consumer started.
+ * Such a floor does not mean that the consumer needs the whole stream. Pure.
+ */
+export function hasUnsetFloor({ config, ack_floor, num_ack_pending }: ReportedPosition): boolean {
+  const startsMidStream = (config.deliver_policy ?? "all") !== "all";
+  return startsMidStream && num_ack_pending > 0 && ack_floor.stream_seq === 0 && ack_floor.consumer_seq === 0;
+}
+
+/**
+ * Returns a sequence before the first message that a consumer received.
+ *
+ * A consumer receives every matching message from its start on, so counting its deliveries back from the last one reaches
+ * the start: 4 deliveries up to sequence 24 give 20. Redeliveries and deleted messages make the result too early, which
+ * repeats messages but skips none. The creation time is no substitute, because updates and restarts change it.
+ */
+export async function findStartFloor(
+  config: ConsumerConfig,
+  { lastDelivered, deliveries }: DeliveryCount,
+  stream: SearchedStream,
+): Promise<number> {
+  // This policy skips matching messages, so the count proves nothing.
+  if (config.deliver_policy === "last_per_subject") return 0;
+  const startSequence = Number(config.opt_start_seq ?? 0);
+  const configuredFloor = startSequence > 0 && startSequence <= lastDelivered ? startSequence - 1 : 0;
+  const subjects = filtersOf(config).filter((subject) => subject !== ">");
+  let remaining = deliveries;
+  for (let end = lastDelivered, width = Math.max(1, deliveries); end > configuredFloor; end -= width, width *= 2) {
+    const window = stream.sequences.upTo(end).above(Math.max(configuredFloor, end - width));
+    const matches = subjects.length > 0 && window.count > 0 ? await stream.select(window, subjects) : window;
+    if (matches.count >= remaining) return firstOfLast(matches, remaining) - 1;
+    remaining -= matches.count;
+  }
+  return configuredFloor;
+}
+
+/** The first of the last `count` sequences. */
+function firstOfLast(sequences: SequenceRanges, count: number): number {
+  let toSkip = sequences.count - count;
+  for (const [first, last] of sequences) {
+    if (toSkip <= last - first) return first + toSkip;
+    toSkip -= last - first + 1;
+  }
+  return 1;
+}
+
+/** Replaces each unset ack floor with the consumer's start. Throws what `select` throws. */
+export async function withStartFloors<Consumer extends ReportedPosition>(
+  consumers: readonly Consumer[],
+  stream: SearchedStream,
+): Promise<Consumer[]> {
+  return await Array.fromAsync(consumers, async (consumer) => {
+    if (!hasUnsetFloor(consumer)) return consumer;
+    const { stream_seq: lastDelivered, consumer_seq: deliveries } = consumer.delivered;
+    const floor = await findStartFloor(consumer.config, { lastDelivered, deliveries }, stream);
+    return { ...consumer, ack_floor: { ...consumer.ack_floor, stream_seq: floor } };
+  });
+}
+
+/** A stream whose messages have not been read: its state lists the sequences only if none was deleted. Pure. */
+export function unreadStream(state: {
+  readonly first_seq: number;
+  readonly last_seq: number;
+  readonly messages: number;
+}): SearchedStream {
+  const isContiguous = state.messages > 0 && state.messages === state.last_seq - state.first_seq + 1;
+  return {
+    sequences: SequenceRanges.from(isContiguous ? [[state.first_seq, state.last_seq]] : []),
+    select: async () => new SequenceRanges(),
+  };
+}
