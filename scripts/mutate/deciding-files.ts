@@ -6,6 +6,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/repository/retention/unreleased-losses.ts",
   ],
   "verifying a repository": ["src/repository/verify/verify-repository.ts"],
+  "restoring an acknowledgement": ["src/backup/follow/ack-watermark.ts"],
   "ending a loss": [
     "src/repository/restores/open-losses.ts",
     "src/repository/restores/undone-by.ts",

@@ -32,6 +32,8 @@ export interface Moment {
   readonly latestAt?: Date | undefined;
   /** Safety snapshots count as backups. Only a merge wants that: it must find every message, and it drops none. */
   readonly withSafety?: boolean | undefined;
+  /** Followed states keep all acknowledgements. An undo wants that, because the live streams still have the results. */
+  readonly withAllAcks?: boolean | undefined;
   /** The caller finishes killed merges, so they need no warning. */
   readonly finishesMerges?: boolean | undefined;
 }
@@ -49,7 +51,16 @@ export async function statesOf(repository: Repository, moment: Moment): Promise<
     (isLastBackup ? await warnOfMerges(repository, states, reports, moment) : states).map(([key, state]) => {
       const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
       const chosenAt = at?.toISOString() ?? (snapshot === "latest" ? undefined : state.entry.takenAt);
-      return [key, { ...state, ...(differences.length > 0 && { differences }), ...(chosenAt && { chosenAt }) }];
+      const coveredAcksOnly = state.entry.record.followed !== undefined && !moment.withAllAcks;
+      return [
+        key,
+        {
+          ...state,
+          ...(differences.length > 0 && { differences }),
+          ...(chosenAt && { chosenAt }),
+          ...(coveredAcksOnly && { coveredAcksOnly }),
+        },
+      ];
     }),
   );
 }

@@ -11,16 +11,26 @@ const mostRuns = 5;
 
 /** Says how the messages of a moment may differ from those that the stream had. Empty: they are exact. Pure. */
 export function momentWarnings(state: StreamState, reader: StreamReader): readonly string[] {
-  return [...differenceWarnings(state), ...logWarnings(state, reader), ...timeWarnings(state, reader)];
+  return [
+    ...differenceWarnings(state),
+    ...logWarnings(state, reader),
+    ...requeuedWarnings(reader),
+    ...timeWarnings(state, reader),
+  ];
 }
 
-function logWarnings({ warnings = [] }: StreamState, { record }: StreamReader): readonly string[] {
+function requeuedWarnings({ requeued }: StreamReader): readonly string[] {
+  if (requeued.count === 0) return [];
+  return [`${named(requeued, "will be queued again")}: the backup may lack the results of the last seconds`];
+}
+
+function logWarnings({ warnings = [] }: StreamState, { record, requeued }: StreamReader): readonly string[] {
   const { followed, live, state, takenAt } = record;
   if (followed?.missed.count) {
     const missed = named(followed.missed, "may be missing");
     return [...warnings, `up to ${missed}: they were gone before they were read; older values may be included`];
   }
-  const counted = live.countUpTo(state.last_seq);
+  const counted = live.difference(requeued).countUpTo(state.last_seq);
   if (!followed || counted <= state.messages) return warnings;
   const extra = countText(counted - state.messages, "message");
   return [...warnings, `it includes ${extra} that had been deleted by ${takenAt}: the server did not list which`];
@@ -29,7 +39,7 @@ function logWarnings({ warnings = [] }: StreamState, { record }: StreamReader): 
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
   differences.map(({ text }) => `this backup differs from what the server had, as a later backup found; ${text}`);
 
-function timeWarnings(state: StreamState, { between, record }: StreamReader): readonly string[] {
+function timeWarnings(state: StreamState, { between, record, requeued }: StreamReader): readonly string[] {
   const { entry, next, until, seenUntil } = state;
   if (until === undefined) return [];
   if (seenUntil !== undefined) {
@@ -41,7 +51,8 @@ function timeWarnings(state: StreamState, { between, record }: StreamReader): re
       `${which} ${entry.takenAt}: messages that came after it are missing, and those that were deleted after it are included`,
     ];
   }
-  const { missed, removed } = between;
+  const { missed } = between;
+  const removed = between.removed.difference(requeued);
   const warnings: string[] = [];
   if (missed.count > 0) {
     warnings.push(

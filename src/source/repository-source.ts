@@ -177,7 +177,7 @@ export class RepositorySource implements BackupSource {
   }
 
   async #open(): Promise<StreamReader> {
-    this.#opened ??= await StreamReader.open(this.repository, this.state);
+    this.#opened ??= await StreamReader.openToRestore(this.repository, this.state);
     return this.#opened;
   }
 

@@ -5,7 +5,7 @@ import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { MessageFilter } from "../formats/edit/message-filter.ts";
 import { moveRow } from "../formats/edit/move-row.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { limitOf } from "../jetstream/limit-of.ts";
+import { limitOf, removesAcknowledged } from "../jetstream/limit-of.ts";
 import { partOf } from "../repository/log/chains.ts";
 import { objectOf, type PiecePlace } from "../repository/packs/pack-writer.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -52,6 +52,8 @@ export class StreamReader {
   readonly record: StreamRecord;
   /** Set if the moment has a later backup that continues this one. */
   between: BetweenRecords | undefined;
+  /** Messages that a queue had dropped, and that are included because the log may lack their results. */
+  requeued = new SequenceRanges();
   readonly #repository: Repository;
   readonly #parts: readonly Part[];
   readonly #until: bigint | undefined;
@@ -65,7 +67,33 @@ export class StreamReader {
 
   /** Throws what reading the repository throws. */
   static async open(repository: Repository, state: StreamState): Promise<StreamReader> {
+    return await StreamReader.#open(repository, state, await StreamReader.#readRecord(repository, state.entry));
+  }
+
+  /** Like `open`, but it applies `coveredAcksOnly`: consumers may be earlier, and a queue may have finished messages. */
+  static async openToRestore(repository: Repository, state: StreamState): Promise<StreamReader> {
     const record = await StreamReader.#readRecord(repository, state.entry);
+    const covered = state.coveredAcksOnly && record.followed?.covered;
+    if (!covered) return await StreamReader.#open(repository, state, record);
+    const { config } = record;
+    let { live } = record;
+    if (removesAcknowledged(config)) {
+      const all = new StreamReader(
+        repository,
+        record,
+        [{ ...record, ...covered, place: state.entry.record }],
+        undefined,
+      );
+      // New messages may have taken the place of finished ones, and a server would not accept both.
+      const added = covered.live.intersection(record.followed?.came ?? live);
+      live = await all.#withinLimits({ config, live: covered.live, added, gone: covered.live.difference(live) });
+    }
+    const reader = await StreamReader.#open(repository, state, { ...record, consumers: covered.consumers, live });
+    reader.requeued = live.difference(record.live);
+    return reader;
+  }
+
+  static async #open(repository: Repository, state: StreamState, record: StreamRecord): Promise<StreamReader> {
     const { next, until } = state;
     const later = next && until && (await StreamReader.#readRecord(repository, next));
     if (!later || isOtherBranch(record, later)) {

@@ -40,6 +40,8 @@ export interface StreamState {
   readonly beforeLowerLimit?: string | undefined;
   /** It was asked for as the newest one, and not as an earlier one. */
   readonly isLatest?: true | undefined;
+  /** A restore of this followed state leaves out the acknowledgements whose results the log may lack. */
+  readonly coveredAcksOnly?: boolean | undefined;
   /** Set if a person has asked for a tail or a start. Older messages are then left out. */
   readonly start?: StreamStart | undefined;
   /** Use this configuration instead of the backup's. */

@@ -104,10 +104,15 @@ export class FollowedAccount {
     return this.#state !== "new";
   }
 
+  /** The longest regular time between two lists. */
+  get listIntervalMs(): number {
+    return 1_000 * this.#pace.quietTicks;
+  }
+
   /** Whether a stream that seems at rest can be taken to be so. */
   get isListedInTime(): boolean {
     const { listedAt, listError } = this.standing;
-    const dueAt = listedAt + 1_000 * this.#pace.quietTicks + lateListMs;
+    const dueAt = listedAt + this.listIntervalMs + lateListMs;
     return this.isConnected && !listError && this.#clock.monotonic() <= dueAt;
   }
 

@@ -5,6 +5,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { holderOf } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ChainEnd, Change } from "../../repository/log/change.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
@@ -14,6 +15,7 @@ import type { Clock } from "../../system/clock.ts";
 import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { hasGaps } from "../repository/live-messages.ts";
+import type { AckWatermark } from "./ack-watermark.ts";
 import { askLeader } from "./ask-leader.ts";
 import { ConsumerPositions } from "./consumer-positions.ts";
 import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
@@ -21,11 +23,13 @@ import type { LogWriter } from "./log-writer.ts";
 import { type CutMessages, MessageBuffer } from "./message-buffer.ts";
 import { earliestTime, hasSame, isSameJson, latestTime } from "./stream-answers.ts";
 import { StreamFeed } from "./stream-feed.ts";
+import { UncoveredAcks } from "./uncovered-acks.ts";
 
 /** What all streams of a follower share. */
 export interface FollowContext extends EndlessContext {
   readonly hash: KeyedHash;
   readonly writer: LogWriter;
+  readonly watermark: AckWatermark;
   /** The time by the store's clock; RFC 3339. */
   readonly now: () => string;
   readonly expectPurges: readonly string[];
@@ -53,6 +57,7 @@ export class FollowedStream {
   readonly #live: LiveSet;
   readonly feed: StreamFeed;
   readonly consumers: ConsumerPositions;
+  readonly uncoveredAcks: UncoveredAcks;
   /** The stream in the last state. */
   info: Pick<StreamInfo, "config" | "state" | "created">;
   #config: string;
@@ -99,11 +104,13 @@ export class FollowedStream {
     this.#live = new LiveSet(record, this.#clock);
     this.feed = new StreamFeed({ ...context, buffer: this.#buffer, spill: () => this.spill() });
     this.consumers = new ConsumerPositions(record.consumers, this.#clock);
+    this.uncoveredAcks = new UncoveredAcks(context.watermark);
   }
 
   /** Whether a step has something to do. */
   get isDue(): boolean {
-    const hasNews = this.#buffer.last > this.#live.through || this.consumers.news !== undefined;
+    const hasAckNews = this.consumers.news !== undefined || this.uncoveredAcks.hasNews;
+    const hasNews = this.#buffer.last > this.#live.through || hasAckNews;
     return !this.isStepping && !this.end && (this.#hasChanged || hasNews || this.#live.isBehind);
   }
 
@@ -217,7 +224,9 @@ export class FollowedStream {
     const consumers = this.consumers.write(news);
     const config = JSON.stringify(info.config);
     const hasMoved = through > before || messages.gone.count > 0;
-    const isNew = hasMoved || Object.keys(consumers).length > 0 || config !== this.#config || this.#isStartHidden;
+    const hasAcks = Object.keys(consumers).length > 0 || (removesAcknowledged(info.config) && messages.gone.count > 0);
+    if (hasAcks) this.uncoveredAcks.add(this.#chain.number, this.#clock.monotonic());
+    const isNew = hasMoved || hasAcks || this.uncoveredAcks.hasNews || config !== this.#config || this.#isStartHidden;
     if (isNew || (through === info.state.last_seq && !this.#hasSameCounts(info))) {
       const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
       const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));
@@ -228,6 +237,7 @@ export class FollowedStream {
         state: stateOf(info),
         ...messages,
         ...consumers,
+        uncoveredFrom: this.uncoveredAcks.write(),
         config: config === this.#config ? undefined : info.config,
       };
       this.#add(cut, { seen });
@@ -273,6 +283,7 @@ export class FollowedStream {
       through,
       gone: new SequenceRanges(),
       exactThrough: this.#live.exactThrough,
+      uncoveredFrom: this.uncoveredAcks.write(),
     };
     const end: ChainEnd = { reason, confirmedAt: this.confirmed.at, ...(context.wentBack ? { wentBack: true } : {}) };
     this.#add(cut, { seen: through > this.#live.through ? seen : undefined, end });

@@ -15,6 +15,7 @@ import { Chains } from "./chains.ts";
 import { ConfirmedServers } from "./confirmed-servers.ts";
 import { earlyBytes } from "./early-tails.ts";
 import { FollowedAccount } from "./followed-account.ts";
+import { FollowedOutputs } from "./followed-outputs.ts";
 import type { FollowContext } from "./followed-stream.ts";
 import { FollowerNotes } from "./follower-notes.ts";
 import type { Beside, FollowerOptions, Named } from "./follower-options.ts";
@@ -47,6 +48,7 @@ export class Follower {
   readonly #context: FollowContext;
   readonly #accounts = new Map<string, FollowedAccount>();
   readonly #chains: Chains;
+  readonly #outputs: FollowedOutputs;
   readonly #attempts: SnapshotAttempts;
   readonly #snapshots: WaitingSnapshots;
   readonly #watchdog = new Watchdog();
@@ -88,6 +90,7 @@ export class Follower {
       },
     });
     this.#state = { accounts: this.#accounts, strangers: [], attempts: this.#attempts, writer };
+    this.#outputs = new FollowedOutputs(this.#state, clock);
     this.#snapshots = new WaitingSnapshots({
       clock,
       snapshot: (streams) => this.beside(streams, async (beside) => options.snapshot?.(streams, beside)),
@@ -97,6 +100,7 @@ export class Follower {
     this.#context = {
       hash,
       writer,
+      watermark: this.#outputs.watermark,
       signal,
       clock,
       expectPurges: options.expectPurges ?? [],
@@ -214,6 +218,7 @@ export class Follower {
       const next = this.#clock.sleep(tickMs, signal);
       const half = this.#clock.sleep(tickMs / 2, signal);
       this.#watch();
+      this.#outputs.advanceWatermark();
       const stepped = Promise.all([...this.#accounts.values()].map((account) => account.tick()));
       this.#second = Promise.race([this.#store(stepped, signal), this.#clock.sleep(precedenceMs, signal)]);
       await Promise.race([stepped, this.#clock.sleep(patienceMs, signal)]);
@@ -272,6 +277,7 @@ export class Follower {
     const lagging = await readLastChanges(this.#state, {
       clock: this.#clock,
       withinMs: limits.read,
+      advanceWatermark: () => this.#outputs.advanceWatermark(),
       ...(isPatient && also),
     });
     const unread = isPatient ? this.#watchdog.stallsOf(lagging, now()) : [];

@@ -10,6 +10,7 @@ import type { Lagging, Stall } from "./watchdog.ts";
 export interface LastRound {
   readonly clock: Clock;
   readonly withinMs: number;
+  readonly advanceWatermark: () => void;
   /** Connects again, and looks for new accounts. What it throws is the reason that those are unknown. */
   readonly look?: () => Promise<unknown>;
   /** Begins the snapshots that streams wait for. Without it, those streams are left out. */
@@ -20,6 +21,8 @@ const roundMs = 100;
 /** Consumers that do not answer must not use up the time for messages. */
 const consumersMs = 1_000;
 const causesShown = 5;
+/** Two rounds cover the acknowledgements that were read last, and the third writes that into the log. */
+const coveringRounds = 3;
 
 /** Reads all that has happened until now, and returns the streams for which that was not done in time. Never rejects. */
 export async function readLastChanges(state: FollowerState, round: LastRound): Promise<readonly Lagging[]> {
@@ -46,11 +49,38 @@ export async function readLastChanges(state: FollowerState, round: LastRound): P
     const pause = clock.sleep(roundMs);
     await Promise.race([reading, pause]);
     const missing = [...(round.beginSnapshots ? withoutChain(state) : []), ...unsureAt(state, time)];
-    if (missing.length === 0 && !unseen) return [];
+    if (missing.length === 0 && !unseen) {
+      await coverAcks(state, round, now + withinMs);
+      return [];
+    }
     if (isLate)
       return missing.length > 0 ? missing : [{ account: "*", stream: "*", cause: () => unseen as RelightError }];
     round.beginSnapshots?.();
     await pause;
+  }
+}
+
+/** Confirms all streams again, so that a restore need not repeat the last work. Best effort. Never rejects. */
+async function coverAcks(
+  state: FollowerState,
+  { clock, advanceWatermark }: LastRound,
+  deadline: number,
+): Promise<void> {
+  const accounts = [...state.accounts.values()];
+  const isCovered = (): boolean =>
+    accounts.every(({ streams }) =>
+      [...streams.values()].every(({ end, uncoveredAcks }) => end || uncoveredAcks.isEmpty),
+    );
+  for (let count = 0; count < coveringRounds && !isCovered(); count++) {
+    advanceWatermark();
+    const time = clock.monotonic();
+    for (;;) {
+      if (clock.monotonic() + roundMs >= deadline) return;
+      const pause = clock.sleep(roundMs);
+      await Promise.race([Promise.all(accounts.map((account) => account.complete(time))), pause]);
+      if (unsureAt(state, time).next().done) break;
+      await pause;
+    }
   }
 }
 

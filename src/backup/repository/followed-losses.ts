@@ -58,18 +58,19 @@ export class FollowedLosses {
     const state = this.#states.get(keyOf(last));
     if (!state?.entry.record.followed || context.restores.isBusy(last)) return { entry: last };
     const loss = await lossOf(context, listed, state).catch(unlessUnreadable);
-    return { entry: loss ? await newestOrLast(context, last) : last, loss };
+    if (!loss) return { entry: last, loss };
+    return { entry: await newestOrLast(context, last, loss.diverged !== undefined), loss };
   }
 
   /** The last backup of a stream that is gone. Throws the store's errors. */
   async ofVanished(context: Storing, last: StreamEntry): Promise<StreamEntry> {
-    return this.#states.get(keyOf(last))?.entry.record.followed ? await newestOrLast(context, last) : last;
+    return this.#states.get(keyOf(last))?.entry.record.followed ? await newestOrLast(context, last, true) : last;
   }
 }
 
 /** A damaged log must not stop a backup. `verify` reports it. */
-const newestOrLast = async (context: Storing, last: StreamEntry): Promise<StreamEntry> =>
-  (context.repository.readsMessages && (await storeNewest(context, last).catch(unlessUnreadable))) || last;
+const newestOrLast = async (context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> =>
+  (context.repository.readsMessages && (await storeNewest(context, last, isGone).catch(unlessUnreadable))) || last;
 
 /** Undefined if the server still has that state, as far as its limits let it. */
 async function lossOf(
@@ -94,12 +95,19 @@ async function lossOf(
   return lost || seen.info.created !== known.created ? { followed, lost } : undefined;
 }
 
-/** Stores the last followed state after a backup, with its messages in packs. */
-async function storeNewest({ repository, run, now, signal }: Storing, last: StreamEntry): Promise<StreamEntry> {
+/**
+ * Stores the last followed state after a backup, with its messages in packs. `isGone`: the server no longer has
+ * that history. The results of its last acknowledgements may be lost with it, so it is stored as a restore takes it.
+ */
+async function storeNewest(
+  { repository, run, now, signal }: Storing,
+  last: StreamEntry,
+  isGone: boolean,
+): Promise<StreamEntry> {
   // The follower may have gone on since the run began.
   const entry = (await withFollowed(repository, new Map([[keyOf(last), last]]), run.shard)).get(keyOf(last)) ?? last;
   if (!entry.record.followed) return last;
-  const reader = await StreamReader.open(repository, { entry });
+  const reader = await StreamReader.openToRestore(repository, { entry, coveredAcksOnly: isGone });
   const { followed: _followed, ...state } = reader.record;
   const isOwn = ({ isPart, first }: Segment): boolean => isPart === undefined && first <= last.lastSequence;
   const kept = state.segments.filter(isOwn);

@@ -93,7 +93,8 @@ const atOnce = 16;
 
 function describeBackup(record: StreamRecord, path: string): UsableBackup {
   const { account } = splitIdentity(record.account);
-  const { stream, created, takenAt, config, state, consumers, live, through } = record;
+  const { stream, created, takenAt, config, state, live, through } = record;
+  const { consumers } = record.followed?.covered ?? record;
   const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
   return {
     // Servers before 2.10 do not name the account.

@@ -121,7 +121,7 @@ export class RecoveryBackups {
         : lost.some((state) => isDeepStrictEqual(state.entry.record, one.entry.record));
     // A mirror must keep the sequences of its origin.
     const merged = own.filter((one) => one === chosen || (!backup.settings?.mirror && belongs(one)));
-    return merged.map((one) => new RepositorySource(repository, { entry: one.entry }));
+    return merged.map((one) => new RepositorySource(repository, { entry: one.entry, coveredAcksOnly: true }));
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */

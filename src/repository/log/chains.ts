@@ -84,7 +84,7 @@ export function followedRecord(
 ): StreamRecord {
   const states = changes.filter(isSeen);
   const last = states.at(-1) as SeenChange;
-  const { through, state, exactThrough } = last.seen;
+  const { through, state, exactThrough, uncoveredFrom } = last.seen;
   const read = SequenceRanges.from(changes.flatMap(({ came }) => [...came]));
   const came = read.above(record.through).upTo(through);
   const gone = unionOf(states.map(({ seen }) => seen.gone));
@@ -92,6 +92,13 @@ export function followedRecord(
   const latest = SequenceRanges.from(exactThrough !== undefined && through > since ? [[since + 1, through]] : []);
   const own = record.segments.flatMap((segment) => partOf(segment, 0, record.through));
   const marks = changes.flatMap((change) => change.marks).filter(({ sequence }) => sequence <= through);
+  const stored = record.live.union(came);
+  const consumers = consumersAfter(record.consumers, states);
+  const coveredStates = uncoveredFrom === undefined ? undefined : states.filter(({ number }) => number < uncoveredFrom);
+  const covered = coveredStates && {
+    consumers: withUnused(consumersAfter(record.consumers, coveredStates), consumers),
+    live: stored.difference(unionOf(coveredStates.map(({ seen }) => seen.gone))),
+  };
   return {
     ...record,
     takenAt: timeOfState(takenAt, last),
@@ -99,19 +106,25 @@ export function followedRecord(
     state,
     through,
     config: states.findLast(({ seen }) => seen.config)?.seen.config ?? record.config,
-    consumers: consumersAfter(record.consumers, states),
+    consumers,
     segments: [...own, ...segmentsOf(changes, held).flatMap((one) => partOf(one, record.through + 1, through))],
-    live: record.live.union(came).difference(gone),
+    live: stored.difference(gone),
     exactThrough:
       exactThrough === undefined ? undefined : Math.max(exactThrough, record.exactThrough ?? record.through),
     marks: [...new Map([...record.marks, ...marks].map((one) => [one.sequence, one])).values()]
       .sort((a, b) => a.sequence - b.sequence)
       .slice(-keptMarks),
-    followed: { since: record.takenAt, came, missed: latest.difference(came) },
+    followed: { since: record.takenAt, came, missed: latest.difference(came), ...(covered && { covered }) },
   };
 }
 
 const keptMarks = 16;
+
+/** A consumer without a delivery has acknowledged nothing, so it need not wait for other streams. */
+function withUnused(covered: readonly StoredConsumer[], latest: readonly StoredConsumer[]): readonly StoredConsumer[] {
+  const unused = latest.filter(({ delivered }) => delivered.consumer_seq === 0);
+  return [...new Map([...covered, ...unused].map((consumer) => [consumer.name, consumer])).values()];
+}
 
 /** Halves the list, so that no set is walked once for each of the others. */
 function unionOf(sets: readonly SequenceRanges[]): SequenceRanges {

@@ -21,6 +21,11 @@ export interface SeenState {
   readonly config?: StreamConfig | undefined;
   readonly consumers?: readonly StoredConsumer[] | undefined;
   readonly consumersGone?: readonly string[] | undefined;
+  /**
+   * The number of the chain's first change with acknowledgements whose results the log may still lack. Undefined: there
+   * is none, or an earlier release has written the state.
+   */
+  readonly uncoveredFrom?: number | undefined;
 }
 
 /** Why the server no longer confirms a chain. */

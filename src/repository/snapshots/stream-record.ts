@@ -147,6 +147,8 @@ interface FollowedPart {
   readonly came: SequenceRanges;
   /** New messages that this state may have had, and that were gone before they were read. */
   readonly missed: SequenceRanges;
+  /** Set if the log may lack the results of the latest acknowledgements: the state without those, and without later deletions. */
+  readonly covered?: Pick<StreamRecord, "consumers" | "live"> | undefined;
 }
 
 /** How many keys or objects a bucket has, and usually has. Times are RFC 3339. */

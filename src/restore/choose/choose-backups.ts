@@ -27,7 +27,7 @@ import { Accidents, withLosses } from "./find-accidents.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
 
 /** What somebody wants back from a repository, in one account. */
-export interface BackupRequest extends Omit<Moment, "withSafety"> {
+export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"> {
   /** `restore` creates or replaces streams. `undo` is the merge of one stream that ends its last loss. */
   readonly purpose: "restore" | "merge" | "undo";
   /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
@@ -111,6 +111,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
     account,
     withGone,
     withSafety: purpose !== "restore",
+    withAllAcks: purpose === "undo",
     onGone: (entries) => {
       gone = entries;
     },
