@@ -14,6 +14,7 @@ import { agent } from "./repository/agent.ts";
 import { Bench, type BenchCase, type Ratio, ratioLine } from "./repository/bench.ts";
 import { besideRestic } from "./repository/beside-restic.ts";
 import { fromS3, noDownload } from "./repository/from-s3.ts";
+import { incremental } from "./repository/incremental.ts";
 import { manyStreams } from "./repository/many-streams.ts";
 import { largeBucket, largeStream } from "./repository/one-stream.ts";
 import { memoryOfStreams, smallStreams, toCluster, toFarServer } from "./repository/restores.ts";
@@ -39,6 +40,7 @@ const cases: ReadonlyMap<string, BenchCase> = new Map([
   ["large-stream", largeStream],
   ["large-bucket", largeBucket],
   ["many-streams", manyStreams],
+  ["incremental", incremental],
   ["agent", agent],
 ]);
 
