@@ -235,7 +235,7 @@ const rolledBack = (consumers: readonly StoredConsumer[]): readonly ConsumerOutc
 function redeliveryNotes(consumer: StoredConsumer): string[] {
   if (consumer.carriedState === undefined) return rolledBackNotes([consumer]);
   const repeated = countText(consumer.num_ack_pending + countUnrecordedAcks(consumer), "message");
-  return [`consumer "${consumer.name}" resumes from an earlier exact state, and will receive up to ${repeated} again`];
+  return [`consumer "${consumer.name}" will repeat up to ${repeated} delivered before the backup`];
 }
 
 /** Consumers that had skipped messages, because they were ahead of the stream. A restore does not put them back. */

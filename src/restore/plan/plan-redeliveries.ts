@@ -56,7 +56,7 @@ function restoredStart(
 export function redeliveryLines(redeliveries: readonly PlannedRedeliveries[] = []): string[] {
   const affected = redeliveries.filter(({ atMost }) => atMost > 0).sort((a, b) => b.atMost - a.atMost);
   const lines = affected.slice(0, maxListedConsumers).map(({ consumer, atMost, deliveredBeforeBackup }) => {
-    const bound = `consumer "${consumer}" may receive up to ${countText(atMost, "message")} again`;
+    const bound = `consumer "${consumer}": up to ${countText(atMost, "duplicate")}`;
     if (deliveredBeforeBackup === null || deliveredBeforeBackup === atMost) return bound;
     return `${bound} (${groupDigits(deliveredBeforeBackup)} delivered before the backup)`;
   });
@@ -64,5 +64,5 @@ export function redeliveryLines(redeliveries: readonly PlannedRedeliveries[] = [
   const [highest] = unlisted;
   if (highest === undefined) return lines;
   const others = countText(unlisted.length, "more consumer");
-  return [...lines, `${others} may receive up to ${countText(highest.atMost, "message")} again each`];
+  return [...lines, `${others}: up to ${countText(highest.atMost, "duplicate")} each`];
 }
