@@ -41,6 +41,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/backup/repository/decide-backup.ts",
     "src/backup/repository/decide-history.ts",
     "src/backup/loss/compare-states.ts",
+    "src/backup/loss/consumer-state-loss.ts",
     "src/backup/loss/evicted.ts",
     "src/restore/losses/judge-loss.ts",
   ],

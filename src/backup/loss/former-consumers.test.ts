@@ -48,6 +48,28 @@ describe("the positions that consumers have lost", () => {
     assert.deepEqual(remembered([old], at(210), at(290))[0]?.next?.start, { time: time(15), isEarly: true });
   });
 
+  it("CU-11: remembers the position of a consumer that a server restarted at the end of its stream", () => {
+    const single = { deliver_policy: "new", num_replicas: 1 };
+    const replicated = { name: "ORDERS", num_replicas: 3, subjects: ["orders.>"] };
+    const toldOf = (config: Record<string, unknown>, ...states: readonly (readonly [number, number])[]): string[] =>
+      told(
+        [consumer({ config, position: 50 })],
+        ...states.map(([position, deliveries]) => ({
+          config: replicated,
+          consumers: [consumer({ config, position, deliveries })],
+        })),
+      );
+    assert.deepEqual(toldOf(single, [150, 60], [290, 200]), ["ahead 50"]);
+    assert.deepEqual(toldOf({ ...single, filter_subject: "orders.>" }, [150, 60]), ["ahead 50"]);
+    assert.deepEqual(toldOf({ ...single, filter_subject: "orders.eu" }, [150, 10]), ["ahead 50"]);
+    assert.deepEqual(toldOf({ deliver_policy: "last", mem_storage: true }, [90, 0]), ["ahead 50"]);
+    // These have kept their state, have missed nothing, or were reset on request.
+    assert.deepEqual(toldOf(single, [150, 150]), []);
+    assert.deepEqual(toldOf({ ...single, filter_subject: "orders.eu" }, [150, 60]), []);
+    assert.deepEqual(toldOf(single, [50, 0]), []);
+    assert.deepEqual(toldOf({ num_replicas: 1 }, [150, 0]), []);
+  });
+
   it("CU-01: sees a successor with the same settings that has had more deliveries than the old consumer", () => {
     const young = consumer({ config: fromNew.config, position: 150, deliveries: 5, waiting: 50 });
     assert.deepEqual(told([young], { consumers: [consumer({ ...fromNew, position: 230, deliveries: 30 })] }), [

@@ -1,11 +1,19 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { withoutHold } from "../../jetstream/held-consumer.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { ConsumerStart, FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
+import {
+  type ConsumerProgress,
+  canLosePosition,
+  classifyPositionLoss,
+  deliveryTraits,
+  isSameConsumer,
+  minMessagesBetween,
+} from "./consumer-state-loss.ts";
 import { progressAboveFloor } from "./progress-above-floor.ts";
 
 /** A consumer that nobody has put back for this long was meant to change. */
@@ -32,6 +40,8 @@ export interface ConsumersNow {
   readonly ahead: readonly string[];
   /** Undefined if they were not listed. */
   readonly sequences?: SequenceRanges | undefined;
+  /** Gives a lower bound for the number of messages in a range if `sequences` is undefined. */
+  readonly state?: StreamState | undefined;
   /** The sequences of the last backup still mean the same messages. */
   readonly isContinued: boolean;
   /** RFC 3339. */
@@ -43,6 +53,21 @@ type Positions = Pick<ConsumerInfo, "delivered" | "ack_floor" | "num_ack_pending
 /** The consumer has acknowledged all its messages up to this sequence. Pure. */
 export const positionOf = ({ delivered, ack_floor, num_ack_pending }: Positions): number =>
   (num_ack_pending > 0 ? ack_floor : delivered).stream_seq;
+
+/** Pure. */
+export function progressOf(
+  consumer: Positions & Pick<ConsumerInfo, "config" | "created">,
+  stream: StreamConfig,
+): ConsumerProgress {
+  return {
+    created: consumer.created,
+    position: positionOf(consumer),
+    delivered: consumer.delivered.stream_seq,
+    deliveries: consumer.delivered.consumer_seq,
+    ackedDeliveries: consumer.ack_floor.consumer_seq,
+    ...deliveryTraits(consumer.config, stream),
+  };
+}
 
 /** The server's own consumers for mirrors and sources are placed by their copies. Pure. */
 export const isOfApplication = ({ config }: Pick<ConsumerInfo, "config">): boolean =>
@@ -68,6 +93,11 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
     const successor = live.get(old.name);
     const cause = before && causeOf(old, successor, before, now);
     if (!before || !cause) return [];
+    if (cause === "ahead" && successor) {
+      // Nothing shows where the server restarted it, so no message that it has passed counts as delivered.
+      const next = { created: successor.created, start: { sequence: successor.delivered.stream_seq + 1 } };
+      return { ...sighting(old, before), cause, foundAt: now.at, next, isStateLost: true as const };
+    }
     const messages = old.num_pending + old.num_ack_pending;
     const isDropped = now.config.retention === "interest" && cause !== "went-back" && messages > 0;
     const backlog = isDropped ? { messages, last: before.record.state.last_seq } : undefined;
@@ -161,11 +191,29 @@ function causeOf(
   );
   if (placed && Date.parse(successor.created) <= Date.parse(placed.at)) return undefined;
   if (isCreatedAgain(old, successor, now.sequences)) return "created-anew";
+  if (placed) return undefined;
   // A swap for another consumer may have restarted this one at its floor.
   const wasSwapped = before.restores.some(({ action }) => action === "merge");
   const aboveFloor = wasSwapped ? undefined : progressAboveFloor(old);
   const hasGoneBack = successor.delivered.stream_seq < furthestPosition({ position: positionOf(old), aboveFloor });
-  return hasGoneBack && !placed ? "went-back" : undefined;
+  if (hasGoneBack) return "went-back";
+  return hasSkippedWithLostState(old, successor, now) ? "ahead" : undefined;
+}
+
+function hasSkippedWithLostState(old: ConsumerInfo, live: ConsumerInfo, now: ConsumersNow): boolean {
+  if (!canLosePosition(old.config, now.config) || !isSameConsumer(old, live)) return false;
+  const passedMessages = countMessages(now, old.delivered.stream_seq, live.delivered.stream_seq);
+  return classifyPositionLoss(progressOf(old, now.config), progressOf(live, now.config), passedMessages) === "skipped";
+}
+
+function countMessages({ sequences, state }: ConsumersNow, after: number, last: number): number {
+  if (sequences) return sequences.above(after).upTo(last).count;
+  if (!state) return 0;
+  return minMessagesBetween(
+    { firstSeq: state.first_seq, lastSeq: state.last_seq, messages: state.messages },
+    after,
+    last,
+  );
 }
 
 /** Up to 2.12, an update and a restart change the time of creation too. So the counts have to show it as well. Pure. */

@@ -30,7 +30,7 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
     const { takenAt, lastSeq } = step.arguments;
     lines.push(`    ${targetOf(step)} is back as of ${timeText(takenAt ?? "")}, up to sequence ${lastSeq}`);
   }
-  for (const step of done.filter(({ kind }) => kind === "restore" || kind === "delete-stub")) {
+  for (const step of done.filter(({ kind }) => ["restore", "restore-consumers", "delete-stub"].includes(kind))) {
     const warnings = step.evidence.filter((text) => text.startsWith(warningMark));
     lines.push(...warnings.map((text) => `Note: ${targetOf(step)}: ${text.slice(warningMark.length)}`));
   }

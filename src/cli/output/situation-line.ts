@@ -1,3 +1,4 @@
+import { findConsumersAtRisk } from "../../cluster/advice/consumers-at-risk.ts";
 import { workText } from "../../cluster/advice/work-text.ts";
 import { type ClusterStatus, clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
 import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
@@ -125,6 +126,10 @@ function lossText({ steps, outlook }: ClusterPlan, view: View, missing: readonly
     const held = findStream(ledger, account ?? "", stream ?? "")?.counters?.lastSeq;
     return held !== undefined && held > (step.arguments.lastSeq ?? held);
   });
+  const removed = steps.flatMap(({ kind, target }) =>
+    kind === "peer-remove" && target.stream === null ? (target.server ?? []) : [],
+  );
+  const consumers = findConsumersAtRisk(view, removed).map(({ key, name }) => `${key} > ${name}`);
   const losses = [
     ...(open.size > 0 ? [`Without a backup or their disks these are lost: ${shortNameList([...open], 3)}`] : []),
     ...(released.length > 0 ? [`Lost for good, as released: ${shortNameList(released, 3)}`] : []),
@@ -135,6 +140,7 @@ function lossText({ steps, outlook }: ClusterPlan, view: View, missing: readonly
       ? [`No running server has a replica of ${shortNameList(unavailable, 3)}`]
       : []),
     ...(incomplete.length > 0 && outlook !== "wait" ? [`Messages of ${shortNameList(incomplete, 3)} are missing`] : []),
+    ...(consumers.length > 0 ? [`The removal resets these consumers: ${shortNameList(consumers, 3)}`] : []),
   ];
   if (losses.length > 0) return losses.join(". ");
   if (outlook === "wait") return "Waiting loses no stored message";

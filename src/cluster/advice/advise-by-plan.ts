@@ -5,6 +5,7 @@ import { noWords } from "../plan/plan-request.ts";
 import { serversOfKind, type View } from "../plan/view.ts";
 import { streamKey } from "../state/ledger.ts";
 import { type Advice, type AdvisedStep, type DecidedRecovery, recoveryCommand, statusCommand } from "./advice.ts";
+import { consumerRiskTexts, findConsumersAtRisk, lostPositionTexts } from "./consumers-at-risk.ts";
 import { type Shortfall, shortfalls } from "./decide.ts";
 import { noReplicaTexts, removalLossTexts, shortfallTexts } from "./loss-texts.ts";
 import { workText } from "./work-text.ts";
@@ -26,7 +27,8 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
   const ofSteps = asked.steps.flatMap(({ target: { account, stream } }) =>
     account === null || stream === null ? [] : [streamKey(account, stream)],
   );
-  const cause = causeOf(view, gone, missing) ?? asked.steps[0]?.why ?? asked.summary;
+  const consumerCause = lostPositionTexts(view).length > 0 ? "Consumer positions were lost" : null;
+  const cause = causeOf(view, gone, missing) ?? consumerCause ?? asked.steps[0]?.why ?? asked.summary;
   const ofGone = view.streams.filter(({ dead }) => dead.some((name) => gone.includes(name))).map(({ key }) => key);
   return {
     // The reason of a step for a person may be whole sentences, but a cause has no full stop.
@@ -36,6 +38,8 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
     losses: [
       ...removalLossTexts(view, gone),
       ...noReplicaTexts(view, gone),
+      ...consumerRiskTexts(findConsumersAtRisk(view, gone)),
+      ...lostPositionTexts(view),
       ...shortfallTexts(view, plan.steps, accept),
     ],
     steps: [

@@ -7,6 +7,7 @@ import { memoryOfServer } from "../plan/missing-servers.ts";
 import { serversWithoutTheirStreams } from "../plan/plan-lost-memory.ts";
 import type { View } from "../plan/view.ts";
 import { type Advice, type AdvisedStep, recoveryCommand, statusCommand } from "./advice.ts";
+import { consumerRiskTexts, findConsumersAtRisk } from "./consumers-at-risk.ts";
 import { decide, shortfalls, withRestores } from "./decide.ts";
 import { diskLossTexts, noReplicaTexts, shortfallTexts } from "./loss-texts.ts";
 import { lostRegions } from "./lost-region.ts";
@@ -41,15 +42,20 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
   const onlyCopies = [...unsaved.filter(isOnDisk), ...shared.filter((stream) => isInDoubt(view, stream))];
   const isUnknown = !view.inventoryComplete && failed.some((server) => !memoryOfServer(view, server).young);
   const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot see"] : [])];
-  const words = withRestores(
-    view,
-    { ...view.request.words, gone: [], released: [], cluster: undefined },
-    keysOf(alone),
-  );
+  const consumers = findConsumersAtRisk(view, servers);
+  const withBackedUpConsumers = consumers.filter(({ isInRepository }) => isInRepository).map(({ key }) => key);
+  const words = withRestores(view, { ...view.request.words, gone: [], released: [], cluster: undefined }, [
+    ...keysOf(alone),
+    ...withBackedUpConsumers,
+  ]);
   // A server that has returned before the others may have lost streams already.
   const lost = shortfalls(view).flatMap(({ key, mayBeMeant }) => (mayBeMeant ? [] : [key]));
   const restored = [...new Set([...keysOf(saved), ...(view.request.backups.length > 0 ? lost : [])])];
-  const isRestored = irreplaceable.length === 0 && restored.length > 0 && unsaved.length === 0;
+  const work = [
+    ...(restored.length > 0 ? [`restore ${shortNameList(restored, 3)}, and keep newer messages`] : []),
+    ...(withBackedUpConsumers.length > 0 ? ["restore lost consumer positions"] : []),
+  ];
+  const isRestored = irreplaceable.length === 0 && work.length > 0 && unsaved.length === 0;
   const last: AdvisedStep = isRestored
     ? {
         text: lost.length > 0 ? "Then run" : "After a start with an empty store, run",
@@ -63,11 +69,12 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
     losses: [
       ...diskLossTexts(view, servers, { saved, unsaved, shared }),
       ...noReplicaTexts(view, servers),
+      ...consumerRiskTexts(consumers),
       ...shortfallTexts(view, []),
     ],
     steps: [...startSteps(failed), emptyStartStep(view, failed, irreplaceable), last],
     otherwise: replacementStep(view, failed),
-    work: isRestored ? `restore ${shortNameList(restored, 3)}, and keep newer messages` : null,
+    work: isRestored ? work.join(", and ") : null,
     recovery: null,
   };
 }

@@ -4,6 +4,7 @@ import { coverageOfLoss, lossBlocker } from "../plan/coverage.ts";
 import { isOrphaned } from "../plan/discard-stream.ts";
 import { findLostStreams } from "../plan/find-lost-streams.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
+import { findLostPositions } from "../plan/lost-positions.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import { acceptStream, streamKey } from "../state/ledger.ts";
@@ -40,7 +41,10 @@ export function shortfalls(view: View): readonly Shortfall[] {
  */
 export function withRestores(view: View, words: OperatorWords, keys: readonly string[]): OperatorWords {
   const { meant = [], lost = [] } = Object.groupBy(shortfalls(view), (one) => (one.mayBeMeant ? "meant" : "lost"));
-  const wanted = [...new Set([...keys, ...lost.map(({ key }) => key)])];
+  const withLostPositions = view.streams.filter((stream) =>
+    findLostPositions(view, stream).some(({ isInRepository, mayBeRecreated }) => isInRepository && !mayBeRecreated),
+  );
+  const wanted = [...new Set([...keys, ...[...lost, ...withLostPositions].map(({ key }) => key)])];
   if (words.ifExists || wanted.length + meant.length === 0) return words;
   // The operator has chosen among the streams that may be meant.
   const isChosen = words.restore.length > 0;

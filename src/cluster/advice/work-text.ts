@@ -22,6 +22,7 @@ const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string |
     const discarded = steps.filter(isDiscard);
     return discarded.length > 0 ? `delete ${countText(discarded.length, "lost stream")}` : null;
   },
+  "restore-consumers": (steps) => `restore the consumer positions of ${streamsOf(steps)}`,
   restore: (steps) => {
     const merged = steps.filter((step) => step.arguments.newer !== null).length;
     const kept = merged === steps.length ? "" : ` in ${countText(merged, "stream")}`;

@@ -3,14 +3,15 @@ import { isAmong } from "../../jetstream/server-times.ts";
 import { followedBeforeLosses, latestStates } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
-import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { backupsBeforeLosses, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
-import type { UsableBackup } from "../plan/plan-request.ts";
+import type { BackedUpConsumer, ConsumerReference, UsableBackup } from "../plan/plan-request.ts";
+import { readConsumerReferences } from "./consumer-references.ts";
 
 /** A backup that is in a repository. Its record says all that a plan needs, so no message was read. */
 export interface RepositoryBackup {
@@ -19,7 +20,7 @@ export interface RepositoryBackup {
   readonly entry: StreamEntry;
 }
 
-type Marks = Pick<UsableBackup, "isListed" | "isOfOpenLoss">;
+type Marks = Pick<UsableBackup, "isListed" | "isOfOpenLoss"> & Partial<Pick<UsableBackup, "consumers">>;
 
 /**
  * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
@@ -37,9 +38,15 @@ export async function findInRepository(
     // A run that finds a stream unchanged writes no new record.
     backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, role, isListed: false, ...marks } });
   };
+  let restores: Promise<readonly RestoreRecord[]> | undefined;
+  const loadRestores = (): Promise<readonly RestoreRecord[]> => {
+    restores ??= readRestores(repository);
+    return restores;
+  };
   const read = async (entry: StreamEntry): Promise<void> => {
     const last = await repository.readRecord(entry.record);
-    add(entry, last, "single", { isListed: entry.vanishedAt === null });
+    const references = await readConsumerReferences(repository, entry, last, loadRestores);
+    add(entry, last, "single", { isListed: entry.vanishedAt === null, consumers: describeConsumers(last, references) });
     const open = backupsBeforeLosses({ beforeLosses: openLosses(entry, since(entry)) }, last);
     // A recovery does not undo a purge.
     for (const { record: place, packs, restoredAt } of last.before.filter(({ isContinued }) => !isContinued)) {
@@ -91,10 +98,20 @@ async function notReplaced(repository: Repository, saved: readonly StreamEntry[]
 /** Records are read one by one, so that a damaged one does not hide the others. So many requests run together. */
 const atOnce = 16;
 
+function describeConsumers(
+  record: StreamRecord,
+  references?: ReadonlyMap<string, ConsumerReference>,
+): readonly BackedUpConsumer[] {
+  const { consumers } = record.followed?.covered ?? record;
+  return consumers.map(({ name, ack_floor }) => {
+    const reference = references?.get(name);
+    return { name, ackFloor: ack_floor.stream_seq, ...(reference && { reference }) };
+  });
+}
+
 function describeBackup(record: StreamRecord, path: string): UsableBackup {
   const { account } = splitIdentity(record.account);
   const { stream, created, takenAt, config, state, live, through } = record;
-  const { consumers } = record.followed?.covered ?? record;
   const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
   return {
     // Servers before 2.10 do not name the account.
@@ -106,7 +123,7 @@ function describeBackup(record: StreamRecord, path: string): UsableBackup {
     messages: live.count,
     lastSeq: through,
     proven: true,
-    consumers: consumers.map(({ name, ack_floor }) => ({ name, ackFloor: ack_floor.stream_seq })),
+    consumers: describeConsumers(record),
     settings: settingsOf(config),
     trace: { messages, firstSeq, lastSeq, firstTime, lastTime },
   };

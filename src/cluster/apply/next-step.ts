@@ -140,6 +140,7 @@ const confirmedKinds: ReadonlySet<PlanStep["kind"]> = new Set([
   "delete-stub",
   "scale-down",
   "meta-rescue",
+  "restore-consumers",
 ]);
 
 /** A restore counts if it merges a live stream, which it blocks and deletes. */

@@ -120,12 +120,12 @@ function whatFailed(steps: readonly StepRecord[], failed: readonly string[]): st
 
 /**
  * What a person has to check after a step, and later plans cannot see. After a removal: the copies that it loses. After
- * a restore: streams that copy from that stream, and consumers that the backup lacks. Pure.
+ * a restore: streams that copy from that stream, and consumers that were left to the operator. Pure.
  */
 export function manualChecks(step: PlanStep, { steps }: ClusterPlan, view: View): readonly ManualCheck[] {
   if (step.kind === "peer-remove")
     return copiesAmong(step.givesUp, view).map((one) => lostCopy(one.account, one.stream));
-  if (step.kind !== "restore") return [];
+  if (step.kind !== "restore" && step.kind !== "restore-consumers") return [];
   const { account, stream } = step.target;
   const flows = new Set((view.copies.get(`${account}/${stream}`) ?? []).map(({ key }) => `ask:flow:${key}`));
   return steps

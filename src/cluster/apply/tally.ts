@@ -11,6 +11,7 @@ export interface Failure {
 /** Steps that change only their own stream. If one fails, the others are as safe as before. */
 const ofOneStream: ReadonlySet<PlanStep["kind"]> = new Set([
   "restore",
+  "restore-consumers",
   "delete-stub",
   "scale-up",
   "back-up-first",

@@ -1,5 +1,6 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import { finishHint, unfinishedText } from "../../jetstream/unfinished-restore.ts";
+import { shortTextList } from "../../text/text.ts";
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
 import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } from "../state/cluster-state.ts";
 import { deletedStreams } from "../state/deleted-streams.ts";
@@ -67,7 +68,10 @@ export function clusterStatus(
   const meta = diagnoseMeta(clusterState);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
   const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
-    asUnfinished(asMirror(worseFor(streamStatus(verdict, clusterState), less), mirrors), later),
+    asUnfinished(
+      asMirror(withLostPositions(worseFor(streamStatus(verdict, clusterState), less), less), mirrors),
+      later,
+    ),
   );
   // A stable sort: within one light they stay in the probe's order.
   streams.sort((a, b) => byLight(a.light, b.light));
@@ -95,6 +99,26 @@ function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStat
   if (sign === undefined || status.light === "red") return status;
   const reason = `${sign.text}; ${status.reason}`;
   return sign.certain ? { ...status, light: "red", reason, emptied: true } : { ...status, light: "yellow", reason };
+}
+
+/** Skipped messages need action. Repeated ones, and a position that an application may have chosen, are a warning. */
+function withLostPositions(status: StreamStatus, signs: readonly Regression[]): StreamStatus {
+  const own = signs.filter(
+    ({ account, stream, lostPosition }) => lostPosition && account === status.account && stream === status.stream,
+  );
+  if (own.length === 0) return status;
+  const hasSkipped = own.some(
+    ({ certain, lostPosition }) => certain && lostPosition?.kind === "skipped" && !lostPosition.mayBeRecreated,
+  );
+  const texts = shortTextList(
+    own.map(({ text }) => text),
+    3,
+  );
+  return {
+    ...status,
+    light: worstLight([status.light, hasSkipped ? "red" : "yellow"]),
+    reason: `${texts}; ${status.reason}`,
+  };
 }
 
 function asMirror(status: StreamStatus, mirrors: readonly DifferingMirror[]): StreamStatus {

@@ -104,8 +104,15 @@ export const checkRegressions: Check = {
           "relight cluster plan --accept ACCOUNT/STREAM.",
       }),
       ...finding("D10", "warning", {
+        title: "These consumers lost their position with their server.",
+        evidence: certain.filter(({ lostPosition }) => lostPosition).map(({ text }) => text),
+        hint: "Restore their positions: relight cluster apply --if-exists merge.",
+      }),
+      ...finding("D10", "warning", {
         title: "These consumers went back, and deliver acknowledged messages again.",
-        evidence: texts("consumer-reset"),
+        evidence: certain
+          .filter(({ kind, lostPosition }) => kind === "consumer-reset" && !lostPosition)
+          .map(({ text }) => text),
         hint: "Make sure that their clients can handle duplicates, or create the consumers again with a start sequence.",
       }),
     ];

@@ -3,7 +3,7 @@ import { livingPeers } from "../diagnose/diagnose-stream.ts";
 import { candidates } from "../plan/candidates.ts";
 import { bareView, serversOfKind, type View } from "../plan/view.ts";
 import { allStreams, type ClusterState } from "../state/cluster-state.ts";
-import { isKnown } from "../state/known.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { type Check, type Finding, finding, streamLabel } from "./finding.ts";
 
@@ -22,6 +22,12 @@ export const checkSingleCopies: Check = {
     const memory = configs.filter(({ replicas, storage }) => replicas === 1 && storage === "memory");
     const single = configs.filter(({ replicas, storage }) => replicas === 1 && storage === "file");
     const even = configs.filter(({ replicas }) => replicas % 2 === 0);
+    const consumers = allStreams(later).flatMap((stream) => {
+      const streamReplicas = knownOr(stream.config, null)?.replicas ?? 1;
+      return knownOr(stream.consumers, [])
+        .filter(({ durable, replicas }) => durable === true && replicas === 1 && streamReplicas > 1)
+        .map(({ name }) => `${streamLabel(stream)} > ${name}`);
+    });
     const { standalone } = later.sight;
     return [
       ...finding("D1", "info", {
@@ -37,6 +43,12 @@ export const checkSingleCopies: Check = {
         title: "These streams are in the memory of one server: they are empty after its restart.",
         evidence: memory.map(({ label }) => label),
         hint: "Store them in files, or make sure that you can lose their messages.",
+      }),
+      ...finding("D1", "info", {
+        title:
+          "These consumers have one replica: they lose their position with their server, and then skip or repeat messages.",
+        evidence: consumers,
+        hint: "Set their num_replicas to 0, so that they have as many replicas as their stream.",
       }),
       ...finding("D1", "info", {
         title:

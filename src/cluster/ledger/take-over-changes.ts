@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { onlyPublishes, type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { type Release, readReleases } from "../../repository/snapshots/releases.ts";
-import { type Ledger, type LedgerStream, withoutBaseline } from "../state/ledger.ts";
+import { type Ledger, type LedgerConsumer, type LedgerStream, withoutBaseline } from "../state/ledger.ts";
 import { isBeingRestored } from "../state/stream-losses.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
 
@@ -38,9 +38,27 @@ export function withChanges(ledger: Ledger, { releases, restores, backedUp }: Re
     const key = keyOf({ account: known.account, stream: known.name });
     const released = withReleases(known, releasesOf.get(key) ?? [], backedUp.has(key));
     const restore = restoresOf.get(key)?.findLast((one) => replacesBaseline(one, released));
-    return restore ? withRestore(released, restore) : released;
+    if (restore) return withRestore(released, restore);
+    const isSettled = (consumer: LedgerConsumer): boolean =>
+      isPositionSettled(consumer, releasesOf.get(key) ?? [], restoresOf.get(key) ?? []);
+    return { ...released, consumers: released.consumers.filter((consumer) => !isSettled(consumer)) };
   });
   return { ...ledger, streams };
+}
+
+/** Whether an undo has moved the consumer since its checkpoint, or a release has accepted its lost position. */
+function isPositionSettled(
+  { name, checkpoint, lostPosition }: LedgerConsumer,
+  releases: readonly Release[],
+  restores: readonly RestoreRecord[],
+): boolean {
+  if (checkpoint === undefined) return false;
+  const isMoved = restores.some(
+    ({ at, movedConsumers, isElsewhere }) => !isElsewhere && at > checkpoint.seenAt && movedConsumers?.includes(name),
+  );
+  const isReleased =
+    lostPosition !== undefined && releases.some(({ writtenAt = "" }) => writtenAt > lostPosition.foundAt);
+  return isMoved || isReleased;
 }
 
 /** Who releases a deleted stream says that it is gone on purpose. Who releases one that went back accepts that loss. */

@@ -1,4 +1,6 @@
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { canLosePosition } from "../../backup/loss/consumer-state-loss.ts";
+import { progressOf } from "../../backup/loss/former-consumers.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
@@ -53,16 +55,17 @@ export async function describeConsumers(question: ConsumersQuestion): Promise<Kn
 
 /** Undefined: the consumer was deleted in the meantime. */
 async function describeOrAsk(
-  { stream, settings, home, api, timeoutMs }: ConsumersQuestion,
+  { stream, settings, replicas, home, api, timeoutMs }: ConsumersQuestion,
   name: string,
   own: readonly ConsumerTestimony[],
 ): Promise<ObservedConsumer | undefined> {
-  const observed = describeConsumer(name, settings, own, { unseen: "no-answer" });
+  const streamConfig = isKnown(replicas) ? replicas.find(({ detail }) => detail.config)?.detail.config : undefined;
+  const observed = describeConsumer(name, settings, own, { unseen: "no-answer" }, streamConfig);
   if (!api || (isKnown(observed.leader) && observed.leader !== null)) return observed;
   const info = await askConsumer(api, stream, name, timeoutMs);
   if (info === undefined) return undefined;
   if (isUnknown(info)) return own.length > 0 ? observed : describeConsumer(name, settings, [], info);
-  return describeConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" });
+  return describeConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" }, streamConfig);
 }
 
 function testimoniesByName(replicas: readonly StreamReplica[]): Map<string, ConsumerTestimony[]> {
@@ -90,6 +93,7 @@ export function describeConsumer(
   settings: Known<StreamSettings>,
   told: readonly ConsumerTestimony[],
   why: Unknown,
+  streamConfig?: StreamConfig | null,
 ): ObservedConsumer {
   const testimonies = told
     .filter(({ server }) => server !== "")
@@ -117,5 +121,12 @@ export function describeConsumer(
     delivered: leader?.delivered?.stream_seq ?? notTold,
     ackFloor: leader?.ack_floor?.stream_seq ?? notTold,
     ackPending: leader?.num_ack_pending ?? notTold,
+    ...(leader && streamConfig && describeProgress(leader, streamConfig)),
   };
+}
+
+function describeProgress(detail: ConsumerDetail, stream: StreamConfig): Pick<ObservedConsumer, "progress"> {
+  const { config, created, delivered, ack_floor, num_ack_pending = 0 } = detail;
+  if (!config || !created || !delivered || !ack_floor || !canLosePosition(config, stream)) return {};
+  return { progress: progressOf({ config, created, delivered, ack_floor, num_ack_pending }, stream) };
 }

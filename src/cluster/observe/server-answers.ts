@@ -127,6 +127,7 @@ export interface GroupAnswer {
 
 export interface ConsumerDetail {
   readonly name: string;
+  readonly created?: string;
   readonly config?: ConsumerConfig | null;
   readonly delivered?: SequencePair;
   readonly ack_floor?: SequencePair;

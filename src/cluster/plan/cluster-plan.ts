@@ -51,7 +51,9 @@ export type StepKind =
   | "evacuate"
   | "meta-rescue"
   | "delete-stub"
-  | "restore";
+  | "restore"
+  /** Restores the positions that consumers have lost with their server. */
+  | "restore-consumers";
 
 /** What a step changes or waits for. Fields that do not apply are null. */
 export interface StepTarget {

@@ -65,6 +65,15 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
             scaledFrom: pendingReplicas(one, step),
             owedConsumers: owedConsumers(one),
           }));
+    case "restore-consumers":
+      // The undo may have rebuilt the stream, which gives it and its consumers new creation times.
+      return key === null
+        ? ledger
+        : withStream(withMerged(ledger, key, at), key, (one) => ({
+            ...withoutBaseline(one),
+            restoredFrom: originsOf(one, step.arguments.created),
+            owedConsumers: owedConsumers(one),
+          }));
     default:
       return ledger;
   }

@@ -7,6 +7,7 @@ import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";
 import { memoryOfServer } from "./missing-servers.ts";
+import { consumerRiskNotes } from "./plan-lost-positions.ts";
 import { planMetaDown } from "./plan-meta-down.ts";
 import { planWithMetaLeader } from "./plan-meta-up.ts";
 import type { PlanRequest } from "./plan-request.ts";
@@ -171,7 +172,7 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
         `To restore one: ${shellCommand`--restore ${account}/${unknown[0]}`}.`,
     );
   }
-  notes.push(...unneededRestores(view, steps));
+  notes.push(...unneededRestores(view, steps), ...consumerRiskNotes(view));
   const unread = view.request.clusterState.later.accounts
     .map(({ name }) => name)
     .filter((name) => isLeftToRepository(view, name));

@@ -7,6 +7,7 @@ import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { laggards, type ObservedConsumer } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { PlanStep } from "./cluster-plan.ts";
+import { findLostPositions } from "./lost-positions.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
@@ -90,6 +91,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
   for (const { kind, account, stream, consumer, text, certain } of view.regressions) {
     if (kind !== "consumer-reset" || consumer === null || !certain) continue;
     const health = view.streamsByKey.get(streamKey(account, stream));
+    if (health && findLostPositions(view, health).some(({ name }) => name === consumer)) continue;
     const floor = health?.remembered?.consumers.find(({ name }) => name === consumer)?.ackFloor ?? null;
     steps.push(
       ask(

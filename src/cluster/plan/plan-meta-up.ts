@@ -11,6 +11,7 @@ import { planConsumers, planPendingConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
 import { planFaults } from "./plan-faults.ts";
 import { planLosses } from "./plan-losses.ts";
+import { planLostPositions } from "./plan-lost-positions.ts";
 import { planRemovals } from "./plan-removals.ts";
 import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
@@ -55,7 +56,16 @@ export function planWithMetaLeader(view: View): readonly PlanStep[] {
     before.length + rest.length === 0 && missingServers.steps().length === 0 ? planDrains(view, missingServers) : [];
   // New servers come before the removals that need them. Other steps do not wait for them.
   const added = missingServers.steps();
-  const all = [...before, ...added, ...rest, ...planConsumers(view), ...planPendingConsumers(view), ...drains];
+  const positions = planLostPositions(view, [...before, ...rest]);
+  const all = [
+    ...before,
+    ...added,
+    ...rest,
+    ...positions,
+    ...planConsumers(view),
+    ...planPendingConsumers(view),
+    ...drains,
+  ];
   return distinct([...all, ...planUncertainLosses(view, all)]);
 }
 

@@ -1,3 +1,4 @@
+import type { ConsumerProgress } from "../../backup/loss/consumer-state-loss.ts";
 import type { HistoryTrace } from "../../backup/loss/history-trace.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { ClusterState, StreamSettings } from "../state/cluster-state.ts";
@@ -53,6 +54,15 @@ export interface UsableBackup {
 export interface BackedUpConsumer {
   readonly name: string;
   readonly ackFloor: number;
+  /** Only in a repository's last backup, for a consumer that can lose its position while its stream survives. */
+  readonly reference?: ConsumerReference;
+}
+
+/** The last intact position of a consumer in a repository. */
+export interface ConsumerReference extends ConsumerProgress {
+  readonly takenAt: string;
+  /** A later backup found that the consumer had lost this position, and had passed later messages. */
+  readonly hasSkipped: boolean;
 }
 
 /** What only the operator can know or decide. Streams are given as "ACCOUNT/STREAM", servers by name or peer id. */

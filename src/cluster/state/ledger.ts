@@ -1,3 +1,4 @@
+import type { ConsumerProgress, PositionLoss } from "../../backup/loss/consumer-state-loss.ts";
 import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { StreamCounters } from "./cluster-state.ts";
 
@@ -195,6 +196,16 @@ export interface LedgerConsumer {
   readonly stepDownAt?: string | null | undefined;
   /** Since when a living replica has been behind the leader; null: none is. */
   readonly behindSince?: string | null | undefined;
+  /** The last intact state of a consumer that can lose its position while its stream survives. */
+  readonly checkpoint?: ConsumerCheckpoint | undefined;
+  /** It has lost the position in `checkpoint` with its server. */
+  readonly lostPosition?: { readonly kind: PositionLoss; readonly foundAt: string } | undefined;
+}
+
+export interface ConsumerCheckpoint extends ConsumerProgress {
+  readonly seenAt: string;
+  /** The ids of the server processes that hold the consumer. */
+  readonly processes: readonly string[];
 }
 
 export const emptyLedger: Ledger = {

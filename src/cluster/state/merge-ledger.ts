@@ -10,6 +10,7 @@ import {
   type Probe,
   type StreamCounters,
 } from "./cluster-state.ts";
+import { trackPosition } from "./consumer-positions.ts";
 import { isUnchecked } from "./continuity.ts";
 import { deletedStreams } from "./deleted-streams.ts";
 import { isKnown, knownOr } from "./known.ts";
@@ -124,7 +125,7 @@ function mergeStream(before: Entry, seen: ObservedStream, probe: Probe, history:
     origins: isKnown(seen.config) ? localOrigins(seen.config) : (known?.origins ?? []),
     ...(baseline ? { counters: baseline, countersAt: at } : keptBaseline(known)),
     seenAt: at,
-    consumers: baseline ? mergeConsumers(known, seen, at) : (known?.consumers ?? []),
+    consumers: baseline ? mergeConsumers(known, seen, probe) : (known?.consumers ?? []),
     ...mergeTroubles(known, seen, probe),
     scaledFrom: pendingReplicas(known, seen),
     deletedAt: baseline ? pendingDeletion(known, seen) : (known?.deletedAt ?? null),
@@ -205,9 +206,16 @@ function membersOf({ peers, leader }: Pick<ObservedStream, "peers" | "leader">):
 }
 
 /** The consumers of a stream that sets a new baseline. */
-function mergeConsumers(known: Entry, seen: ObservedStream, at: string): readonly LedgerConsumer[] {
+function mergeConsumers(known: Entry, seen: ObservedStream, probe: Probe): readonly LedgerConsumer[] {
   const positions = known === undefined || wasRestored(known, seen) ? [] : known.consumers;
-  return isKnown(seen.consumers) ? seen.consumers.map((one) => remember(one, positions, at)) : positions;
+  if (!isKnown(seen.consumers)) return positions;
+  return seen.consumers.map((consumer) => {
+    const remembered = positions.find(({ name }) => name === consumer.name);
+    return {
+      ...remember(consumer, remembered, probe.takenAt),
+      ...trackPosition(remembered, { consumer, stream: seen, probe }),
+    };
+  });
 }
 
 /** Each trouble keeps the time of the first probe that showed it, until a probe shows it no more. */
@@ -294,8 +302,7 @@ function furtherOf(
 }
 
 /** Positions never go back, like counters. So a consumer that was reset shows less than the ledger. */
-function remember(consumer: ObservedConsumer, positions: readonly LedgerConsumer[], at: string): LedgerConsumer {
-  const known = positions.find(({ name }) => name === consumer.name);
+function remember(consumer: ObservedConsumer, known: LedgerConsumer | undefined, at: string): LedgerConsumer {
   const further = (seen: number | null, before: number | null | undefined): number | null =>
     seen === null ? (before ?? null) : Math.max(seen, before ?? 0);
   const members = membersOf(consumer);

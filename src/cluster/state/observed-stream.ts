@@ -1,3 +1,4 @@
+import type { ConsumerProgress } from "../../backup/loss/consumer-state-loss.ts";
 import type { Placement } from "../../jetstream/api-types.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { UnfinishedRestore } from "../../jetstream/unfinished-restore.ts";
@@ -141,6 +142,8 @@ export interface ObservedConsumer {
   readonly delivered: Known<number>;
   readonly ackFloor: Known<number>;
   readonly ackPending: Known<number>;
+  /** Only for a durable consumer with a leader that can lose its position while its stream survives. */
+  readonly progress?: ConsumerProgress;
 }
 
 /** Living replicas of a stream or consumer that are behind its leader. */

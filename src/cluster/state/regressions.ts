@@ -1,9 +1,11 @@
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { compareStates } from "../../backup/loss/compare-states.ts";
+import { isSameConsumer, type PositionLoss } from "../../backup/loss/consumer-state-loss.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
+import { positionLossText, trackPosition } from "./consumer-positions.ts";
 import { isKnown, knownOr } from "./known.ts";
-import { type Ledger, type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
+import { type ConsumerCheckpoint, type Ledger, type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
 import { lossText } from "./loss-text.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
 import { asState, isSameStream, wasRestored } from "./stream-identity.ts";
@@ -13,7 +15,8 @@ import { type Comparison, canLose, isBeingRestored, isRestoredOnRequest, streamL
 export interface Regression {
   /**
    * `emptied`: it went back so far that it has no sequence at all, as an R1 stream whose server lost its disk.
-   * `consumer-reset`: a consumer's acknowledgements went back, so it delivers messages again.
+   * `consumer-reset`: a consumer's acknowledgements went back, so it delivers messages again, or it lost its
+   * position with its server.
    */
   readonly kind: Exclude<LossKind, "messages-lost"> | "emptied" | "consumer-reset";
   readonly account: string;
@@ -28,6 +31,12 @@ export interface Regression {
   readonly certain: boolean;
   /** For a stream that went back: its lost sequences, and the consumers that were ahead of it. */
   readonly loss?: StreamLoss;
+  /** For a consumer that lost its position with its server. */
+  readonly lostPosition?: {
+    readonly kind: PositionLoss;
+    readonly checkpoint: ConsumerCheckpoint;
+    readonly mayBeRecreated: boolean;
+  };
 }
 
 /**
@@ -61,6 +70,8 @@ export function regressions(
   return inProbe(ledger, later, losses).map((found) => ({ ...found, certain: found.certain && isConfirmed(found) }));
 }
 
+type ConsumerSign = Pick<Regression, "consumer" | "lostPosition">;
+
 function inProbe(ledger: Ledger, probe: Probe, losses: ReadonlyMap<string, StreamLoss>): readonly Regression[] {
   const found: Regression[] = [];
   const complete = new Set(probe.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
@@ -72,8 +83,13 @@ function inProbe(ledger: Ledger, probe: Probe, losses: ReadonlyMap<string, Strea
   for (const known of ledger.streams) {
     if (known.counters === null && known.created === null && known.owed == null) continue;
     const seen = streams.get(streamKey(known.account, known.name));
-    const sign = (kind: Regression["kind"], text: string, certain: boolean, consumer: string | null = null): void => {
-      found.push({ kind, account: known.account, stream: known.name, consumer, text, certain });
+    const sign = (
+      kind: Regression["kind"],
+      text: string,
+      certain: boolean,
+      details: ConsumerSign = { consumer: null },
+    ): void => {
+      found.push({ kind, account: known.account, stream: known.name, text, certain, ...details });
     };
     if (seen === undefined || seen.answer.kind === "not-found") {
       // A stream counts as gone only if the account lists all of its streams.
@@ -106,7 +122,7 @@ function holdsAll(now: StreamCounters, before: StreamCounters): boolean {
 
 function compare(
   comparison: Comparison,
-  sign: (kind: Regression["kind"], text: string, certain: boolean, consumer?: string) => void,
+  sign: (kind: Regression["kind"], text: string, certain: boolean, details?: ConsumerSign) => void,
 ): void {
   const { known, seen, probe } = comparison;
   const name = streamKey(known.account, known.name);
@@ -151,10 +167,19 @@ function compare(
   }
   if (wasRestored(known, seen)) return;
   for (const consumer of knownOr(seen.consumers, [])) {
+    const remembered = known.consumers.find((one) => one.name === consumer.name);
+    const { checkpoint, lostPosition } = trackPosition(remembered, { consumer, stream: seen, probe });
+    if (checkpoint && lostPosition && consumer.progress) {
+      const { kind } = lostPosition;
+      const mayBeRecreated = !isSameConsumer(checkpoint, consumer.progress);
+      const details = { consumer: consumer.name, lostPosition: { kind, checkpoint, mayBeRecreated } };
+      sign("consumer-reset", positionLossText(`${name} > ${consumer.name}`, kind, checkpoint.position), true, details);
+      continue;
+    }
     const floor = knownOr(consumer.ackFloor, null);
-    const before = known.consumers.find((one) => one.name === consumer.name)?.ackFloor ?? null;
+    const before = remembered?.ackFloor ?? null;
     if (floor === null || before === null || floor >= before) continue;
     const consumerText = `consumer ${name} > ${consumer.name} had acknowledged up to ${before}, but is at ${floor} now`;
-    sign("consumer-reset", consumerText, knownOr(consumer.leader, null) !== null, consumer.name);
+    sign("consumer-reset", consumerText, knownOr(consumer.leader, null) !== null, { consumer: consumer.name });
   }
 }

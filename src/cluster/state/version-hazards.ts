@@ -42,6 +42,10 @@ export interface ClusterRules {
    * 2.14).
    */
   readonly resetsSmallerConsumers: boolean;
+  /** Clients can reset a consumer to another position without creating it again (from 2.14 on). */
+  readonly resetsConsumersOnRequest: boolean;
+  /** Every server supports that reset. */
+  readonly canResetConsumers: boolean;
   /**
    * Streams on a removed server count against the account's limits until the other servers are restarted (up to
    * 2.14.6).
@@ -88,6 +92,8 @@ export function clusterRules(versions: readonly string[]): ClusterRules {
     mayPickOfflinePeer: parsed.length === 0 || parsed.some((version) => isAtLeast(version, 2, 12)),
     streamPeerRemoveDropsAnyway: !every(2, 15),
     resetsSmallerConsumers: !every(2, 15),
+    canResetConsumers: every(2, 14),
+    resetsConsumersOnRequest: parsed.length === 0 || parsed.some((version) => isAtLeast(version, 2, 14)),
     chargesForDeadPeers: !every(2, 14, 7),
     copiesAnewFromNewOrigins: parsed.length === 0 || parsed.some((version) => isAtLeast(version, 2, 15)),
     batchDirectGet: every(2, 11),

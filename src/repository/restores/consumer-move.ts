@@ -13,6 +13,8 @@ export interface ConsumerMove {
   readonly name: string;
   /** `time`: a person has named the time that it goes back to. */
   readonly cause: FormerConsumer["cause"] | "time";
+  /** With the cause `ahead`: a server lost the consumer's state. */
+  readonly isStateLost?: true | undefined;
   /** The time of the backup that has its position; RFC 3339. Null: there is none, so it starts at the beginning. */
   readonly backup: string | null;
   /** Set if the consumer is missing, and is created with these settings. A live one keeps its own. */

@@ -113,6 +113,8 @@ export interface FormerConsumer {
   readonly next?: { readonly created: string; readonly start: ConsumerStart } | undefined;
   /** Of one that is ahead: it has had so many deliveries since that position. */
   readonly deliveries?: number | undefined;
+  /** With the cause `ahead`: the stream is intact, but a server lost the consumer's state and restarted it further on. */
+  readonly isStateLost?: true | undefined;
   /** Set if messages were pending. `position` is then only the ack floor. */
   readonly aboveFloor?: ProgressAboveFloor | undefined;
 }

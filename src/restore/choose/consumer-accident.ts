@@ -10,6 +10,8 @@ export interface ConsumerAccident extends Pick<StreamEntry, "account" | "stream"
   readonly kind: FormerConsumer["cause"];
   /** The time of the last backup with its old position; RFC 3339. Null: there is none. */
   readonly backup: string | null;
+  /** With the kind `ahead`: a server lost the consumer's state. */
+  readonly isStateLost?: true;
 }
 
 /** One for each consumer, the last one first. One that has expired counts only once an application wants it again. Pure. */
@@ -21,7 +23,14 @@ export function consumerAccidents(
     Map.groupBy(former.filter((one) => !hasExpired(one)).toReversed(), ({ name }) => name),
     ([consumer, own]) => {
       const [last, first] = [own[0], own.at(-1)] as [FormerConsumer, FormerConsumer];
-      return { account, stream, consumer, kind: last.cause, backup: first.backup ?? null };
+      return {
+        account,
+        stream,
+        consumer,
+        kind: last.cause,
+        backup: first.backup ?? null,
+        ...(last.isStateLost && { isStateLost: last.isStateLost }),
+      };
     },
   );
 }
@@ -34,7 +43,8 @@ const happened: Readonly<Record<ConsumerAccident["kind"], string>> = {
 };
 
 /** 'Consumer "ship" of ORDERS was deleted after its backup of ...'. Pure. */
-export function consumerAccidentText({ stream, consumer, kind, backup }: ConsumerAccident): string {
+export function consumerAccidentText({ stream, consumer, kind, backup, isStateLost }: ConsumerAccident): string {
   const when = backup === null ? "" : ` after its backup of ${timeText(backup)}`;
+  if (isStateLost) return `Consumer "${consumer}" of ${stream} lost its position${when}, and may have skipped messages`;
   return `Consumer "${consumer}" of ${stream} ${happened[kind]}${when}${kind === "ahead" ? ", and so skips messages" : ""}`;
 }

@@ -28,7 +28,7 @@ export async function formerPositions(
   const ahead = await findConsumersAhead({}, search.session, info, answering);
   return formerConsumers(
     { record, takenAt: entry.takenAt, restores: search.since(entry) },
-    { config: info.config, consumers, ahead, isContinued, at: currentDate().toISOString() },
+    { config: info.config, state: info.state, consumers, ahead, isContinued, at: currentDate().toISOString() },
   );
 }
 
@@ -39,9 +39,9 @@ export async function formerPositionsInBackup(
   restores: readonly RestoreRecord[],
 ): Promise<readonly FormerConsumer[]> {
   const { record, entry } = await snapshotOf({ repository }, last);
-  const { config, consumers } = await repository.readRecord(last.record);
+  const { config, state, consumers } = await repository.readRecord(last.record);
   const before = { record, takenAt: entry.takenAt, restores: restoresSince(restores)(entry) };
-  const now = { config, consumers, ahead: [], isContinued: true, at: last.takenAt };
+  const now = { config, state, consumers, ahead: [], isContinued: true, at: last.takenAt };
   return last.vanishedAt === null ? formerConsumers(before, now) : [];
 }
 

@@ -6,6 +6,7 @@ import { backUpFirst, salvage } from "./back-up.ts";
 import { evacuate, removePeer, removeServer, rescueMeta } from "./change-members.ts";
 import { deleteStub } from "./delete-stub.ts";
 import { moveStream } from "./move-stream.ts";
+import { restoreConsumers } from "./restore-consumers.ts";
 import { restoreLost } from "./restore-lost.ts";
 import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
 import { wakeCopy } from "./wake-copy.ts";
@@ -25,6 +26,7 @@ const carriers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, 
   "meta-rescue": rescueMeta,
   "delete-stub": deleteStub,
   restore: restoreLost,
+  "restore-consumers": restoreConsumers,
 };
 
 /**

@@ -87,6 +87,7 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
     move: {
       name,
       cause: situation.cause,
+      ...(last.isStateLost && { isStateLost: last.isStateLost }),
       backup: first.backup ?? null,
       config: info ? undefined : config,
       from: info?.delivered.stream_seq ?? null,

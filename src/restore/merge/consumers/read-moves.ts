@@ -30,7 +30,9 @@ export async function readMoves(
   options: Context & Pick<Choices, "consumer" | "keepOrder" | "append">,
 ): Promise<PlannedMoves | undefined> {
   const { consumer, signal } = options;
-  const undos = consumer ? [consumer] : await findSkipping({ found, live, backups }, currentDate(options));
+  const others = consumer?.others ?? [];
+  const isSingle = consumer !== undefined && others.length === 0;
+  const undos = consumer ? [consumer, ...others] : await findSkipping({ found, live, backups }, currentDate(options));
   if (consumer?.former.length === 0) return { way: "none", moves: [], isAlone: true };
   if (undos.length === 0) return undefined;
   const shifts = found.alignment.newer;
@@ -38,7 +40,7 @@ export async function readMoves(
     stream: consumer ? live : applyMerge(found, live),
     shifts,
     consumers: live.reported,
-    version: consumer && options.append !== false ? version : undefined,
+    version: isSingle && options.append !== false ? version : undefined,
     keepOrder: options.keepOrder === true,
     noRedeliveries: found.startsAtFloors ? "restore" : shifts.last > 0 ? "late-acks" : undefined,
     signal,
@@ -47,7 +49,8 @@ export async function readMoves(
   const needed = planned.filter(({ way }) => way !== "none");
   const way = needed[0]?.way ?? "none";
   // The plan of a named consumer that stays still says which of its messages are gone.
-  if (consumer) return { way, moves: planned.map(({ move }) => move), isAlone: true };
+  if (consumer)
+    return { way, moves: (isSingle || way === "none" ? planned : needed).map(({ move }) => move), isAlone: true };
   return way === "none" ? undefined : { way, moves: needed.map(({ move }) => move), isAlone: false };
 }
 

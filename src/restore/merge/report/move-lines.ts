@@ -4,7 +4,10 @@ import { capitalized, countText, groupDigits, timeText } from "../../../text/tex
 import { reasonLines } from "./consumer-lines.ts";
 
 /** Where a consumer goes, without a full stop. `isDone`: it has gone there. Pure. */
-export function moveText({ name, from, position, backup, kept, cause }: ConsumerMove, isDone = false): string {
+export function moveText(
+  { name, from, position, backup, kept, cause, isStateLost }: ConsumerMove,
+  isDone = false,
+): string {
   const who = `Consumer "${name}"`;
   if (kept?.pending.length) {
     const keepsPosition = cause !== "time" && from !== null && from >= kept.least;
@@ -19,7 +22,7 @@ export function moveText({ name, from, position, backup, kept, cause }: Consumer
   if (isDone) return `${who} ${from === null ? "is back, and " : ""}${next}`;
   const source = backup === null ? "because no backup has its position" : `as in its backup of ${timeText(backup)}`;
   if (from === null) return `${who} is created again, and ${next}, ${source}`;
-  if (cause === "ahead") return `${who} was ahead of the stream. It ${next}, ${source}`;
+  if (cause === "ahead" && !isStateLost) return `${who} was ahead of the stream. It ${next}, ${source}`;
   return `${who} ${next} instead of ${groupDigits(from + 1)}, ${source}`;
 }
 

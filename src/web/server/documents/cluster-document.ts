@@ -92,6 +92,7 @@ const verbs: Readonly<Record<StepKind, (what: string) => string>> = {
   "meta-rescue": () => "Bring the cluster's own leader back",
   "delete-stub": (what) => `Delete the empty ${what} that the cluster has created`,
   restore: (what) => `Restore ${what}`,
+  "restore-consumers": (what) => `Restore the consumer positions of ${what}`,
 };
 
 /** A step in words, without its state. Pure. */

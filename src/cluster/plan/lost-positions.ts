@@ -1,0 +1,92 @@
+import { isSameConsumer, type PositionLoss } from "../../backup/loss/consumer-state-loss.ts";
+import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { streamIn } from "../state/cluster-state.ts";
+import { comparePositions, positionLossText } from "../state/consumer-positions.ts";
+import { knownOr } from "../state/known.ts";
+import type { ObservedConsumer, ObservedStream } from "../state/observed-stream.ts";
+import type { BackedUpConsumer, UsableBackup } from "./plan-request.ts";
+import type { View } from "./view.ts";
+
+/** A consumer that has lost its position with its server, while its stream has kept its messages. */
+export interface LostPosition {
+  readonly name: string;
+  readonly text: string;
+  /** It has acknowledged all its messages up to this sequence. */
+  readonly position: number;
+  /** When the ledger last saw it intact. Undefined: only a backup shows the loss. */
+  readonly intactAt: string | undefined;
+  /** Its creation time has changed, so an application may have chosen the new position. */
+  readonly mayBeRecreated: boolean;
+  readonly isInRepository: boolean;
+}
+
+/** The consumers of a stream that both probes show to have lost their positions. Pure. */
+export function findLostPositions(view: View, stream: StreamHealth): readonly LostPosition[] {
+  const consumers = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
+  const candidates = consumers.filter(({ progress }) => progress !== undefined);
+  if (stream.leader === null || candidates.length === 0) return [];
+  const signs = view.regressions.filter(
+    ({ account, stream: name }) => account === stream.account && name === stream.name,
+  );
+  // The restore of a stream places its consumers too.
+  if (signs.some(({ kind }) => kind !== "consumer-reset")) return [];
+  const backup = lastRepositoryBackup(view, stream);
+  return candidates.flatMap((consumer): LostPosition | [] => {
+    const { name } = consumer;
+    const backedUp = backup?.consumers?.find((stored) => stored.name === name);
+    const sign = signs.find((found) => found.consumer === name && found.certain);
+    const inLedger = sign?.lostPosition;
+    const reference = inLedger?.checkpoint ?? backedUp?.reference;
+    const kind = inLedger?.kind ?? lossSinceBackup(view, stream, consumer, backedUp);
+    if (!kind || !reference || !consumer.progress) return [];
+    return {
+      name,
+      text: positionLossText(`${stream.key} > ${name}`, kind, reference.position),
+      position: reference.position,
+      intactAt: inLedger?.checkpoint.seenAt,
+      mayBeRecreated: !isSameConsumer(reference, consumer.progress),
+      isInRepository: backedUp !== undefined,
+    };
+  });
+}
+
+/**
+ * A consumer may have been set back on request between its backup and the loss. It must not skip that replay, so a newer
+ * and lower position in the ledger wins. Pure.
+ */
+export function limitToLedger(
+  former: FormerConsumer,
+  { position, intactAt = "" }: Pick<LostPosition, "position" | "intactAt">,
+): FormerConsumer {
+  const wasSetBack = intactAt > (former.backup ?? "") && position < former.position;
+  return wasSetBack ? { ...former, position, aboveFloor: undefined } : former;
+}
+
+/** Only a repository supports the undo of a consumer. Pure. */
+export function lastRepositoryBackup({ backups }: View, { account, name }: StreamHealth): UsableBackup | undefined {
+  return backups.get(name)?.find((backup) => backup.isListed && (backup.account ?? account) === account);
+}
+
+function lossSinceBackup(
+  { request, rules }: View,
+  stream: StreamHealth,
+  consumer: ObservedConsumer,
+  backedUp: BackedUpConsumer | undefined,
+): PositionLoss | undefined {
+  const reference = backedUp?.reference;
+  const acceptedAt = request.ledger.accepted?.[stream.key] ?? "";
+  if (reference === undefined || reference.takenAt <= acceptedAt) return undefined;
+  if (reference.hasSkipped) return "skipped";
+  // Without the ledger, a reset on request looks like a lost state. Servers refuse it if the consumer starts at the end.
+  if (rules.resetsConsumersOnRequest && !consumer.progress?.startsAtEnd) return undefined;
+  const lossIn = (observed: ObservedStream | null | undefined): PositionLoss | undefined => {
+    if (!observed) return undefined;
+    const progress = knownOr(observed.consumers, []).find(({ name }) => name === consumer.name)?.progress;
+    const isComparable = progress !== undefined && isSameConsumer(reference, progress);
+    return isComparable ? comparePositions(reference, progress, observed) : undefined;
+  };
+  const isNewerThanProbe = reference.takenAt > (request.clusterState.earlier?.takenAt ?? "");
+  if (isNewerThanProbe) return undefined;
+  return lossIn(streamIn(request.clusterState.earlier, stream.account, stream.name)) && lossIn(stream.seen);
+}

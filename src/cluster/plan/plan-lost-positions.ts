@@ -1,0 +1,109 @@
+import type { ConsumerProgress } from "../../backup/loss/consumer-state-loss.ts";
+import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { shortNameList, shortTextList } from "../../text/text.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { knownOr } from "../state/known.ts";
+import type { PlanStep } from "./cluster-plan.ts";
+import { findLostPositions, type LostPosition, lastRepositoryBackup } from "./lost-positions.ts";
+import { makeStep, oneMetaLeader, verifications } from "./make-step.ts";
+import { isNamed } from "./plan-request.ts";
+import { ask } from "./simple-steps.ts";
+import type { View } from "./view.ts";
+
+/** Plans for consumers that have lost their positions with a server. `earlierSteps`: the rest of the plan. Pure. */
+export function planLostPositions(view: View, earlierSteps: readonly PlanStep[]): readonly PlanStep[] {
+  // A removal can reset further consumers, and the undo needs a stable group.
+  const after = earlierSteps
+    .filter(({ kind, by, blockers }) => by === "relight" && blockers.length === 0 && kind !== "restore")
+    .map(({ id }) => id);
+  return view.streams.flatMap((stream) => {
+    const losses = findLostPositions(view, stream);
+    const questions = losses.flatMap((loss) => {
+      const hint = operatorHint(view, stream, loss);
+      const target = { account: stream.account, stream: stream.name, consumer: loss.name };
+      return hint === undefined ? [] : [ask(`consumer:${stream.key} > ${loss.name}`, loss.text, hint, { target })];
+    });
+    const restorable = findRestorablePositions(view, stream);
+    return restorable.length > 0 ? [restoreStep(view, stream, restorable, after), ...questions] : questions;
+  });
+}
+
+/** The positions that the step `restore-consumers` of this stream restores. Pure. */
+export const findRestorablePositions = (view: View, stream: StreamHealth): readonly LostPosition[] =>
+  findLostPositions(view, stream).filter((loss) => operatorHint(view, stream, loss) === undefined);
+
+/** What the operator has to decide or do. Undefined: Relight may restore the position. */
+function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): string | undefined {
+  const { request } = view;
+  const { key, kind } = stream;
+  const { name, position, intactAt } = loss;
+  const accept = shellCommand`--accept ${key}`;
+  if (!loss.isInRepository) {
+    return `No repository has a backup of this consumer. Create it again with opt_start_seq ${position + 1}. Then pass ${accept}, also if the consumer is right as it is.`;
+  }
+  const undo = shellCommand`relight undo ${key} --consumer ${name} --at ${intactAt}`;
+  if (loss.mayBeRecreated) {
+    return `An application has updated or re-created this consumer since. To keep its new position, pass ${accept}. To restore the old one, run: ${undo}`;
+  }
+  const restarted = consumersRestartedByUndo(view, stream, name);
+  if (restarted.includes(name)) {
+    return `The server cannot set the position of this memory consumer. Create it again with opt_start_seq ${position + 1}. Then pass ${accept}, also if the consumer is right as it is.`;
+  }
+  if (restarted.length > 0) {
+    return `Restoring its position rebuilds the stream, which resets these memory consumers: ${shortNameList(restarted)}. To keep the current position, pass ${accept}. To restore it anyway, run: ${undo}`;
+  }
+  if (kind !== "whole") return `Bring all replicas of ${key} back, and run the recovery again to restore the position.`;
+  const isRequested = isNamed(request.words, key) || request.words.gone.length > 0;
+  if (isRequested) return undefined;
+  return `To restore its position from the backup, pass ${Flag.ifExists} merge. To keep the current position, pass ${accept}.`;
+}
+
+/** Without a reset by the server, the undo swaps the stream. Memory consumers then keep their position only by a reset. */
+function consumersRestartedByUndo({ rules }: View, { seen }: StreamHealth, name: string): readonly string[] {
+  const consumers = seen === null ? [] : knownOr(seen.consumers, []);
+  const canBeReset = (progress: ConsumerProgress | undefined): boolean =>
+    rules.canResetConsumers && progress?.startsAtEnd === false;
+  if (canBeReset(consumers.find((consumer) => consumer.name === name)?.progress)) return [];
+  return consumers
+    .filter(({ progress }) => progress?.isInMemory && !canBeReset(progress))
+    .map((consumer) => consumer.name);
+}
+
+/** A consumer that has caught up again after a loss can look intact, so every plan names those at risk. Pure. */
+export function consumerRiskNotes({ streams }: View): readonly string[] {
+  const labels = streams.flatMap(({ key, seen }) =>
+    (seen === null ? [] : knownOr(seen.consumers, []))
+      .filter(({ progress }) => progress)
+      .map(({ name }) => `${key} > ${name}`),
+  );
+  if (labels.length === 0) return [];
+  return [
+    `Consumers at risk (fewer replicas than their stream, or memory storage): ${shortNameList(labels)}. ` +
+      "If their server has lost its state, they may have repeated or skipped messages, which Relight cannot always detect.",
+  ];
+}
+
+function restoreStep(
+  view: View,
+  stream: StreamHealth,
+  losses: readonly LostPosition[],
+  after: readonly string[],
+): PlanStep {
+  const backup = lastRepositoryBackup(view, stream);
+  const texts = losses.map(({ text }) => text);
+  return makeStep({
+    kind: "restore-consumers",
+    id: stream.key,
+    target: { account: stream.account, stream: stream.name },
+    why: shortTextList(texts, 3),
+    risk:
+      "messages that were processed after the backup may be delivered again; if the server cannot reset a consumer, " +
+      "the stream is rebuilt with all its messages, and publishers get errors meanwhile",
+    precondition: [oneMetaLeader],
+    after,
+    verify: verifications.leaderStable,
+    evidence: texts,
+    arguments: { created: backup?.created ?? null },
+  });
+}
