@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { ConsumerScene, type ConsumerStage } from "./consumer-stories.ts";
-import { fetchMessages } from "./pull.ts";
+import { answer, type Delivery, fetchMessages } from "./pull.ts";
 
 /** Takes the next message of "ship" and leaves it pending. */
-async function leavePending(scene: ConsumerScene): Promise<void> {
-  await fetchMessages(scene.nc, scene.name, "ship", 1);
+async function leavePending(scene: ConsumerScene): Promise<Delivery[]> {
+  return await fetchMessages(scene.nc, scene.name, "ship", 1);
 }
 
 /** Long enough that no test sees a redelivery by timeout. */
@@ -52,10 +52,11 @@ export const pendingStories = {
   async "a successor whose first message is pending gets what it has skipped"(stage: ConsumerStage) {
     const scene = await ConsumerScene.open("SUCCESSOR", stage);
     await scene.delete("ship");
-    await scene.apply("ship", { deliver_policy: "new", ack_wait: 3e9 });
+    await scene.apply("ship", { ...patient, deliver_policy: "new" });
     await scene.send(1);
-    await leavePending(scene);
+    const pending = await leavePending(scene);
     assert.match(await scene.undoShip(), /gets 10 messages that it has missed/);
+    await answer(scene.nc, pending, "-NAK");
     assert.deepEqual((await scene.consumeAll("ship", 11)).toSorted(), scene.sent.slice(20));
     await scene.assertUntouched();
   },

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { exactConsumer } from "../../../test/support/stuck-consumer.ts";
+import { decodeConsumerState, encodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
@@ -140,4 +142,17 @@ describe("TL-1: the start of a tail", () => {
     assert.deepEqual([restored.messages, restored.bytes, history.messages, history.bytes], [5, 1_000, 15, 19_000]);
     assert.deepEqual(measureTail({ firstSequence: 0, reason: "queue" }, stream).history, { messages: 0, bytes: 0 });
   });
+});
+
+it("starts a tail at the first pending message of a consumer whose ack floor is not set yet", () => {
+  const stuck = exactConsumer(2_000, [1_990]);
+  const unsetFloor = { consumer: 0, stream: 0 };
+  const state = { ...decodeConsumerState(Buffer.from(stuck.exactState ?? "", "base64")), ackFloor: unsetFloor };
+  const consumer = {
+    ...stuck,
+    config: { ...stuck.config, deliver_policy: "new" },
+    ack_floor: { consumer_seq: 0, stream_seq: 0 },
+    exactState: Buffer.from(encodeConsumerState(state)).toString("base64"),
+  };
+  assert.equal(consumerNeeds({ consumers: [consumer] })[0]?.sequence, 1_990);
 });

@@ -1,8 +1,11 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
+import { effectiveFloor } from "../../formats/filestore/consumer-state.ts";
+import { hasUnsetFloor } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
-import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { storedState } from "../../repository/snapshots/carried-state.ts";
+import type { StoredConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StartChoice, StreamStart, WholeReason } from "./stream-start.ts";
 
 /** What decides whether a stream may be cut at all. */
@@ -54,9 +57,12 @@ export function consumerNeeds({
   consumers,
   consumersAfter = 0,
 }: Pick<StreamRecord, "consumers" | "consumersAfter">): Need[] {
-  const needOf = ({ delivered, ack_floor: floor, num_ack_pending, num_pending, config }: ConsumerInfo): number => {
+  const needOf = (consumer: StoredConsumer): number => {
+    const { delivered, ack_floor: floor, num_ack_pending, num_pending, config } = consumer;
     // Its messages may be anywhere before the position that the server reports.
     if (config.deliver_policy === "last_per_subject" && delivered.consumer_seq === 0) return 1;
+    const state = hasUnsetFloor(consumer) ? storedState(consumer) : undefined;
+    if (state) return effectiveFloor(state) + 1;
     if (num_ack_pending > 0) return floor.stream_seq + 1;
     // A consumer of a rare subject stays at its last message, however far the stream has gone on.
     return Math.max(delivered.stream_seq, num_pending === 0 ? consumersAfter : 0) + 1;
