@@ -14,7 +14,7 @@ const configs = [
   { name: "OBJ_files", subjects: ["$O.files.C.>", "$O.files.M.>"], allow_rollup_hdrs: true },
 ];
 
-it("a snapshot has the results of all acknowledged work, and all that they refer to", async (context) => {
+it("RP-98: a snapshot has the results of all acknowledged work, and all that they refer to", async (context) => {
   await using story = await RepositoryStory.start("2.15");
   const { nc, session } = story.server;
   for (const config of configs) await jsRequest(nc, `STREAM.CREATE.${config.name}`, config);

@@ -7,7 +7,7 @@ import { selectSite } from "../site/select-site.ts";
 import { selectBackups } from "./choose-backups.ts";
 import { endsBefore } from "./mixed-runs.ts";
 
-it("a restore warns of streams whose backups are from an earlier run than a consumer's position", async () => {
+it("RP-99: a restore warns of streams whose backups are from an earlier run than a consumer's position", async () => {
   await using story = await RepositoryStory.start("2.15");
   const { nc } = story.server;
   for (const name of ["IN", "OUT", "LOGS"])
