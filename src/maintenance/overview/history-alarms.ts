@@ -24,7 +24,7 @@ export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOve
 export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
   const open = coveredLosses(facts, overview);
   const losses = foundLosses(facts, open);
-  const isWholeSite = facts.newest.targets?.content.allAccounts === true;
+  const isWholeSite = canRestoreTogether(facts, losses);
   // One merge of `latest` would also bring back what a chosen point in time has given up.
   const chosen = new Set(
     open.flatMap(({ tails = [] }) => tails.flatMap((one) => (one.chosenAt ? tailAlarm(one).id : []))),
@@ -42,6 +42,13 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
     return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };
   });
+}
+
+/** One restore of all accounts brings an origin back before its copies in other accounts. */
+function canRestoreTogether({ newest, site, withoutAgent }: RepositoryFacts, losses: readonly FoundLoss[]): boolean {
+  if (newest.targets?.content.allAccounts) return true;
+  // Without an agent, the site record shows that all accounts are backed up.
+  return withoutAgent !== undefined && site !== undefined && new Set(losses.map(({ account }) => account)).size > 1;
 }
 
 /** The open losses, in the words of the runs that found them. Pure. */

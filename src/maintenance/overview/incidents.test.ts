@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { ago, backedUp, now } from "../../../test/support/sketch-overview.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { noFacts, type RepositoryFacts } from "./facts.ts";
+import { historyAlarms } from "./history-alarms.ts";
 import { belongsTo, type FoundLoss, incidentsOf } from "./incidents.ts";
+import { judgedFacts } from "./judged-facts.ts";
+import { overviewOf } from "./overview.ts";
+import { siteFactsOf } from "./site-facts.ts";
 
 function loss(key: string, code = "went-back", minute = 0): FoundLoss {
   const [account = "", stream = ""] = key.split("/");
@@ -33,6 +39,20 @@ describe("an incident", () => {
 
   it("may be of several accounts of a whole site", () => {
     assert.deepEqual(grouped([loss("APP/A"), loss("SHOP/B")], true), [["APP/A", "SHOP/B"]]);
+  });
+
+  it("spans accounts without an agent too, if all accounts are backed up", () => {
+    const streams = ["APP", "SHOP"].map((account) => backedUp("S", ago(9), { account, vanishedAt: ago(1) }));
+    const site = siteFactsOf({ accounts: [], servers: [] } as never, []);
+    const facts = judgedFacts({ ...noFacts, streams, site, withoutAgent: { shards: [], faults: [] } });
+    const incidents = (known: RepositoryFacts) => historyAlarms(known, overviewOf(known, now));
+    const [first, second] = incidents(facts);
+    assert.equal(first?.incident, second?.incident);
+    assert.match(first?.hint ?? "", /relight restore latest --lost gone-\S+-all .*--all-accounts/);
+    assert.deepEqual(
+      incidents({ ...facts, site: undefined }).map(({ incident }) => incident),
+      [undefined, undefined],
+    );
   });
 
   it("may be many purges, but not a few", () => {
