@@ -3,13 +3,24 @@ import { describe, it } from "node:test";
 import type { RecoveryOutcome, StepRecord } from "../../cluster/apply/recovery-request.ts";
 import { renderRecovery } from "./recovery-report.ts";
 
-function rendered(...steps: readonly Pick<StepRecord, "kind" | "state">[]): string {
+function rendered(...steps: readonly Partial<StepRecord>[]): string {
   const rest = { status: "left", summary: "1 thing is left.", failed: [], left: [], plan: null };
   const places = { ledger: "/state/prod.json", audit: "/state/prod.audit.jsonl" };
   return renderRecovery({ ...rest, ...places, steps } as unknown as RecoveryOutcome, false);
 }
 
 describe("the result of a recovery as text", () => {
+  it("shows where a stream was restored", () => {
+    const evidence = [
+      "restored from a backup",
+      "Source: account APP, cluster west",
+      "Target: account APP, cluster east",
+    ];
+    const step = { kind: "restore", state: "done", target: { account: "APP", stream: "W" }, arguments: {}, evidence };
+    const text = rendered({ ...step, arguments: { takenAt: "2027-01-01T00:00:00Z" } } as unknown as StepRecord);
+    assert.match(text, /is back as of .*\n +Source: account APP, cluster west\n +Target: account APP, cluster east\n/);
+  });
+
   it("names the backups that it made, as nothing else may be left", () => {
     const place = /^Backups that were made are in \/state\/prod\.backups\.$/m;
     assert.match(rendered({ kind: "salvage", state: "done" }), place);

@@ -3,6 +3,7 @@ import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { Flag, flagDeclarations } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { isAddressLine } from "../../restore/plan/stream-address.ts";
 import { readableTimes, timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 import { decisionLines, targetOf } from "./step-names.ts";
@@ -29,6 +30,7 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
   for (const step of done.filter(({ kind }) => kind === "restore").slice(0, shownStreams)) {
     const { takenAt, lastSeq } = step.arguments;
     lines.push(`    ${targetOf(step)} is back as of ${timeText(takenAt ?? "")}, up to sequence ${lastSeq}`);
+    lines.push(...step.evidence.filter(isAddressLine).map((line) => `      ${line}`));
   }
   for (const step of done.filter(({ kind }) => kind === "restore" || kind === "delete-stub")) {
     const warnings = step.evidence.filter((text) => text.startsWith(warningMark));

@@ -78,3 +78,6 @@ export function addressLines(
     `Target: ${target}${groups.size > 1 ? ` (${shortCommaList(names)})` : ""}`,
   ]);
 }
+
+/** Finds the lines of {@link addressLines} among others. Pure. */
+export const isAddressLine = (line: string): boolean => line.startsWith("Source: ") || line.startsWith("Target: ");

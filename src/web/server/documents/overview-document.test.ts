@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { ago, backedUp, now, sketchFacts } from "../../../../test/support/sketch-overview.ts";
 import { RelightError } from "../../../errors.ts";
 import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { noFacts } from "../../../maintenance/overview/facts.ts";
@@ -78,4 +79,13 @@ it("calls no stream safe whose account the last backup could not read, also with
   assert.equal(state, "late");
   assert.match(headline.join(" "), /The last backup was incomplete. It could not reach APP\/ORDERS/);
   assert.equal(stateAfter("OTHER").streams[0]?.state, "safe");
+});
+
+it("shows a leaf node as unreachable if a command has failed to reach its context", () => {
+  const accounts = ["hub", "edge"].map((domain) => ({ label: `context ${domain}`, name: `APP@${domain}` }));
+  const streams = accounts.map(({ name }) => backedUp("EVENTS", ago(2), { account: name }));
+  const unexpected = [{ account: 'context "edge"', stream: "*", code: "failed" as const, text: "refused", at: ago(1) }];
+  const facts = sketchFacts(streams, { unexpected }, { accounts });
+  const document = overviewDocument({ ...source, facts, now });
+  assert.deepEqual([document.state, ...document.streams.map(({ note }) => note)], ["late", "unreachable", ""]);
 });

@@ -95,7 +95,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   );
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
-  const failedAt = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one.at]));
+  const failedAt = failureTimes(facts);
   const rows = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
     const fault = faults.get(key);
@@ -176,6 +176,22 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
         }),
     state: trouble ? "wrong" : (worst?.state ?? (isWhole || retired ? "safe" : "late")),
   };
+}
+
+/**
+ * When each stream or account last failed, by "ACCOUNT/STREAM". A command that cannot connect knows an account only by
+ * its label, in which it quotes the context's name. The agent's targets have the account of each label.
+ */
+function failureTimes({ unexpected, newest }: RepositoryFacts): ReadonlyMap<string, string> {
+  const accountByLabel = new Map(newest.targets?.content.accounts.map(({ label, name }) => [label, name]));
+  return new Map(
+    unexpected
+      .filter(({ code }) => code === "failed")
+      .map(({ account, stream, at }) => [
+        keyOf({ account: accountByLabel.get(account.replaceAll('"', "")) ?? account, stream }),
+        at,
+      ]),
+  );
 }
 
 /** Whether the last backup of an account could not list its streams, so that some may have no backup. */
