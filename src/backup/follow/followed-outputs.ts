@@ -1,4 +1,5 @@
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { FollowedScope } from "../../repository/packs/pack-writer.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Clock } from "../../system/clock.ts";
 import { AckWatermark, type Output } from "./ack-watermark.ts";
@@ -11,6 +12,8 @@ const maxWaitMs = 60_000;
 /** Moves the watermark by what a follower knows of the streams in all its accounts. */
 export class FollowedOutputs {
   readonly watermark = new AckWatermark();
+  /** Undefined while a stream of its accounts is not followed. */
+  scope: FollowedScope | undefined;
   readonly #state: FollowerState;
   readonly #clock: Clock;
   /** The streams that wait for a snapshot, by "ACCOUNT/STREAM". */
@@ -25,6 +28,7 @@ export class FollowedOutputs {
     const now = this.#clock.monotonic();
     const accounts = [...this.#state.accounts.values()];
     this.#waiting = this.#findWaiting(now);
+    this.scope = this.#waiting.size === 0 ? scopeOf(accounts) : undefined;
     const hasQueues = accounts.some(({ streams }) =>
       [...streams.values()].some(({ info }) => removesAcknowledged(info.config)),
     );
@@ -41,6 +45,12 @@ export class FollowedOutputs {
     }
     return waiting;
   }
+}
+
+function scopeOf(accounts: readonly FollowedAccount[]): FollowedScope | undefined {
+  const followsAll = accounts.every(({ listed, streams }) => [...listed].every((name) => streams.has(name)));
+  if (!followsAll) return undefined;
+  return accounts.length > 1 ? "accounts" : "account";
 }
 
 /** The chains of an account, and its list, which stands for the streams that were created since. */

@@ -7,7 +7,7 @@ import { holderOf } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { ChainEnd, Change } from "../../repository/log/change.ts";
+import type { ChainEnd, Change, SeenState } from "../../repository/log/change.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -30,6 +30,7 @@ export interface FollowContext extends EndlessContext {
   readonly hash: KeyedHash;
   readonly writer: LogWriter;
   readonly watermark: AckWatermark;
+  readonly scope: () => SeenState["scope"];
   /** The time by the store's clock; RFC 3339. */
   readonly now: () => string;
   readonly expectPurges: readonly string[];
@@ -238,6 +239,7 @@ export class FollowedStream {
         ...messages,
         ...consumers,
         uncoveredFrom: this.uncoveredAcks.write(),
+        scope: this.#context.scope(),
         config: config === this.#config ? undefined : info.config,
       };
       this.#add(cut, { seen });

@@ -101,6 +101,8 @@ export class Follower {
       hash,
       writer,
       watermark: this.#outputs.watermark,
+      // A shard's list lacks the streams of the other shards.
+      scope: () => (shard ? undefined : this.#outputs.scope),
       signal,
       clock,
       expectPurges: options.expectPurges ?? [],

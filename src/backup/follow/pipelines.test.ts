@@ -8,6 +8,7 @@ import { answer, fetchAvailable, fetchMessages } from "../../../test/support/pul
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { widens } from "../../../test/support/tested-versions.ts";
+import { selectBackups } from "../../restore/choose/choose-backups.ts";
 
 const inputs = ["EVENTS", "JOBS"];
 
@@ -26,6 +27,7 @@ async function startPipeline(context: TestContext) {
   await createStream(nc, { name: "EVENTS", subjects: ["EVENTS.>"] });
   await createStream(nc, { name: "JOBS", subjects: ["JOBS.>"], retention: "workqueue" });
   await createStream(nc, { name: "RESULTS", subjects: ["RESULTS.>"] });
+  await createStream(nc, { name: "QUIET", subjects: ["QUIET.>"] });
   for (const stream of inputs) {
     await createConsumer(nc, stream, { durable_name: "worker" });
     await story.publish(stream, 3);
@@ -73,6 +75,9 @@ describe("a followed pipeline", () => {
     await following.stop();
     assert.equal(await countResults(), 6);
     assert.deepEqual(await countRedeliveries(), [0, 0]);
+    const { states } = await selectBackups(story.repository, { purpose: "restore", snapshot: "latest", streams: [] });
+    const warnings = states.flatMap((state) => state.warnings ?? []);
+    assert.deepEqual(warnings, [], "a quiet stream is followed, although its backup is older");
   });
 
   it("FO-26: a running follower covers the acknowledgements once it has the results", widens, async (context) => {
@@ -86,7 +91,7 @@ describe("a followed pipeline", () => {
 
   it("FO-26: the work is also repeated after a backup has found the streams gone", widens, async (context) => {
     const { story, countRedeliveries } = await startPipeline(context);
-    for (const stream of [...inputs, "RESULTS"]) await story.server.session.api.deleteStream(stream);
+    for (const stream of [...inputs, "RESULTS", "QUIET"]) await story.server.session.api.deleteStream(stream);
     await story.backUp();
     assert.equal((await stateOf(story.repository, "JOBS")).entry.record.followed, undefined);
     assert.deepEqual(await countRedeliveries(), [3, 3]);

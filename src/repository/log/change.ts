@@ -1,5 +1,6 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig, StreamState } from "../../jetstream/api-types.ts";
+import type { FollowedScope } from "../packs/pack-writer.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import type { MessageMark, Segment, StoredConsumer } from "../snapshots/stream-record.ts";
@@ -26,6 +27,8 @@ export interface SeenState {
    * is none, or an earlier release has written the state.
    */
   readonly uncoveredFrom?: number | undefined;
+  /** Set if no stream was left out. A stream without changes in the log was then quiet, and not unfollowed. */
+  readonly scope?: FollowedScope | undefined;
 }
 
 /** Why the server no longer confirms a chain. */

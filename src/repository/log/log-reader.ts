@@ -38,12 +38,13 @@ const recentMs = 20_000;
 /** The entry of a followed state. `Repository.readRecord` reads its record like any other. Pure. */
 export function followedEntry(base: StreamEntry, change: SeenChange): StreamEntry {
   const { chain, number, seen } = change;
+  const followed = { chain, number, since: base.takenAt, at: seen.at };
   return {
     ...base,
     takenAt: timeOfState(base.takenAt, change),
     messages: seen.state.messages + Math.max(0, seen.through - seen.state.last_seq),
     lastSequence: seen.through,
-    record: { ...base.record, followed: { chain, number, since: base.takenAt, at: seen.at } },
+    record: { ...base.record, followed: seen.scope ? { ...followed, scope: seen.scope } : followed },
   };
 }
 

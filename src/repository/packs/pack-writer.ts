@@ -22,7 +22,11 @@ interface FollowedPlace {
   /** The times of the backup and of the state; RFC 3339. */
   readonly since: string;
   readonly at: string;
+  readonly scope?: FollowedScope;
 }
+
+/** A follower had a chain for every stream in its only account, or in each of its several accounts. */
+export type FollowedScope = "account" | "accounts";
 
 /** Identifies a piece. */
 export const placeOf = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;

@@ -62,7 +62,9 @@ export function endsBefore(
 ): boolean {
   // The next backup has the messages up to the moment of the restore.
   if (next !== undefined && until !== undefined) return false;
-  // A follower stores positions only when all its streams have caught up with them.
+  // A restore takes a followed position only when all the follower's streams have caught up with it, also quiet ones.
+  const scope = input.record.followed?.scope;
+  if (scope === "accounts" || (scope === "account" && entry.account === input.account)) return false;
   if (entry.record.followed && input.record.followed) return false;
   if (run === undefined) return entry.takenAt < input.takenAt;
   return entry.takenAt < (isInShard(entry, run.shard) ? run.started : run.finished);

@@ -13,7 +13,7 @@ import { verifyAndReport } from "../../../src/repository/verify/verify-repositor
 import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
 import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";
 import { repositorySources } from "../../../src/source/repository-source.ts";
-import { selectStreams } from "../../../src/source/select-streams.ts";
+import { type StreamSelection, selectStreams } from "../../../src/source/select-streams.ts";
 import { restoreStreams } from "../flat-restores.ts";
 import { HistoryFollower } from "./history-follower.ts";
 import type { Conditions } from "./plan-conditions.ts";
@@ -84,7 +84,7 @@ export class HistoryRepository {
   async restore(url: string, snapshot: string, chosen: RestoreOptions): Promise<void> {
     await using session = await this.#connect(url);
     const repository = await this.#open();
-    const states = await selectStreams(repository, { snapshot, streams: [this.#stream] });
+    const states = await selectStreams(repository, this.#selection(snapshot));
     const options = { ...chosen, tool, safetyDirectory: this.#directory, signal: AbortSignal.timeout(180_000) };
     for (const result of await restoreStreams(session, {
       sources: repositorySources(repository, states),
@@ -97,10 +97,7 @@ export class HistoryRepository {
   /** What a restore of that snapshot or time warns of. */
   async warnings(snapshot: string): Promise<readonly string[]> {
     const repository = await this.#open();
-    const [source] = repositorySources(
-      repository,
-      await selectStreams(repository, { snapshot, streams: [this.#stream] }),
-    );
+    const [source] = repositorySources(repository, await selectStreams(repository, this.#selection(snapshot)));
     return (await source?.describe())?.warnings ?? [];
   }
 
@@ -116,5 +113,10 @@ export class HistoryRepository {
   #connect(server: string): Promise<Session> {
     const flags = { server, user: this.#account, password: this.#account, context: false, timeout: "10s" } as const;
     return openSettingsSession(resolveConnectionSettings(flags, {}), { environment: {} });
+  }
+
+  /** A history compares a followed state with the server, so the acknowledgements of the last seconds count too. */
+  #selection(snapshot: string): StreamSelection {
+    return { snapshot, streams: [this.#stream], withAllAcks: true };
   }
 }
