@@ -9,6 +9,8 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { widens } from "../../../test/support/tested-versions.ts";
 import { selectBackups } from "../../restore/choose/choose-backups.ts";
+import { repositorySources } from "../../source/repository-source.ts";
+import { selectStreams } from "../../source/select-streams.ts";
 
 const inputs = ["EVENTS", "JOBS"];
 
@@ -25,7 +27,7 @@ async function startPipeline(context: TestContext) {
   });
   const { nc, session } = story.server;
   await createStream(nc, { name: "EVENTS", subjects: ["EVENTS.>"] });
-  await createStream(nc, { name: "JOBS", subjects: ["JOBS.>"], retention: "workqueue" });
+  await createStream(nc, { name: "JOBS", subjects: ["JOBS.>"], retention: "workqueue", max_msgs: 4 });
   await createStream(nc, { name: "RESULTS", subjects: ["RESULTS.>"] });
   await createStream(nc, { name: "QUIET", subjects: ["QUIET.>"] });
   for (const stream of inputs) {
@@ -87,6 +89,56 @@ describe("a followed pipeline", () => {
     endOutage();
     await eventually(async () => assert.deepEqual(await countRedeliveries(), [0, 0]), 500);
     assert.equal(await countResults(), 6);
+  });
+
+  it("FO-26: finished jobs are queued again only as far as the queue's limits allow", widens, async (context) => {
+    const { story, countRedeliveries } = await startPipeline(context);
+    await story.publish("JOBS", 2);
+    await eventually(async () => assert.equal((await stateOf(story.repository, "JOBS")).entry.lastSequence, 5));
+    const [jobs] = repositorySources(story.repository, [await stateOf(story.repository, "JOBS")]);
+    assert.deepEqual((await jobs?.describe())?.warnings?.slice(0, 1), [
+      "2 messages will be queued again (sequences 2 to 3): the backup may lack the results of the last seconds",
+    ]);
+    assert.deepEqual(await countRedeliveries(), [3, 4]);
+  });
+
+  it("FO-26: under load, no state skips an event that passes through a queue", widens, async (context) => {
+    await using story = await RepositoryStory.start("2.15");
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "EVENTS", subjects: ["EVENTS"] });
+    await createStream(nc, { name: "JOBS", subjects: ["JOBS"], retention: "workqueue" });
+    await createStream(nc, { name: "RESULTS", subjects: ["RESULTS"] });
+    for (const stream of inputs) await createConsumer(nc, stream, { durable_name: "worker" });
+    await using _following = await Following.start(story.repository, session);
+    // The log of the results lags behind the others, as with a distant leader.
+    const streamInfo = session.api.streamInfo.bind(session.api);
+    context.mock.method(session.api, "streamInfo", async (...request: Parameters<typeof streamInfo>) => {
+      const info = await streamInfo(...request);
+      if (request[0] === "RESULTS") await sleep(2_000);
+      return info;
+    });
+    const forward = async (from: string, to: string): Promise<void> => {
+      const deliveries = await fetchMessages(nc, from, "worker", 1);
+      await publishOne(nc, { subject: to });
+      await answer(nc, deliveries);
+    };
+    // Event n becomes job n and then result n.
+    for (let acknowledged = 0, count = 0; acknowledged < 300; count++) {
+      assert.ok(count < 20_000, "the positions are never covered");
+      await publishOne(nc, { subject: "EVENTS" });
+      await forward("EVENTS", "JOBS");
+      await forward("JOBS", "RESULTS");
+      if (count % 10 > 0) continue;
+      const states = await selectStreams(story.repository, { snapshot: "latest", streams: [] });
+      const sourceOf = (name: string) =>
+        repositorySources(story.repository, states).find(({ stream }) => stream === name) ?? assert.fail(name);
+      const results = (await sourceOf("RESULTS").describe()).live?.last ?? 0;
+      for (const stream of inputs) {
+        const [worker] = await sourceOf(stream).consumers();
+        acknowledged = worker?.state?.ackFloor.stream ?? 0;
+        assert.ok(acknowledged <= results, `${stream} is at ${acknowledged}, and the results end at ${results}`);
+      }
+    }
   });
 
   it("FO-26: the work is also repeated after a backup has found the streams gone", widens, async (context) => {
