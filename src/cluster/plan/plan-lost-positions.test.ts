@@ -158,6 +158,17 @@ describe("the plan for a consumer that lost its position with its server", () =>
     assert.equal(limitToLedger(former, { position: 70, intactAt: before(30_000) }).position, 50);
   });
 
+  it("CP-150: waits while another consumer of the stream has only just answered", () => {
+    const both = [observed(skipped), { ...observed(skipped), name: "late" }];
+    const accounts = [
+      { name: "APP", inventory: "complete", streams: [{ ...whole(), consumers: both.slice(0, 1) }] },
+    ] as const;
+    const changes = { streams: [{ ...whole(), consumers: both }] };
+    assert.deepEqual(planLines(situation(observed(skipped), changes)), restore);
+    const unsettled = situation(observed(skipped), { ...changes, earlier: (probe) => ({ ...probe, accounts }) });
+    assert.deepEqual(planLines(unsettled), ["wait:consumers:APP/ORDERS waiting safe"]);
+  });
+
   it("names a consumer at risk in the plan of a healthy cluster", () => {
     const { outlook, notes } = planOf(situation(observed(at(60, 60))));
     assert.equal(outlook, "whole");

@@ -3,10 +3,12 @@ import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { shortNameList, shortTextList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { streamIn } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { findLostPositions, type LostPosition, lastRepositoryBackup } from "./lost-positions.ts";
-import { makeStep, oneMetaLeader, verifications } from "./make-step.ts";
+import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { isNamed } from "./plan-request.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
@@ -25,9 +27,32 @@ export function planLostPositions(view: View, earlierSteps: readonly PlanStep[])
       return hint === undefined ? [] : [ask(`consumer:${stream.key} > ${loss.name}`, loss.text, hint, { target })];
     });
     const restorable = findRestorablePositions(view, stream);
-    return restorable.length > 0 ? [restoreStep(view, stream, restorable, after), ...questions] : questions;
+    if (restorable.length === 0) return questions;
+    const step = isSettled(view, stream) ? restoreStep(view, stream, restorable, after) : settleStep(stream);
+    return [step, ...questions];
   });
 }
+
+/** The step resets the stream's baseline, so both probes must agree on all its consumers first. */
+function isSettled({ request, regressions }: View, { account, name, seen }: StreamHealth): boolean {
+  const reporting = (stream: ObservedStream | null | undefined): string =>
+    String(
+      (stream ? knownOr(stream.consumers, []) : []).flatMap((consumer) => (consumer.progress ? consumer.name : [])),
+    );
+  const hasUncertainLoss = regressions.some(
+    (sign) => sign.account === account && sign.stream === name && !sign.certain,
+  );
+  return !hasUncertainLoss && reporting(seen) === reporting(streamIn(request.clusterState.earlier, account, name));
+}
+
+const settleStep = ({ key, account, name }: StreamHealth): PlanStep =>
+  waitStep({
+    id: `consumers:${key}`,
+    target: { account, stream: name },
+    why: `consumers of ${key} are still changing; another probe will show which have lost their positions`,
+    verify: verifications.leaderStable,
+    waiting: true,
+  });
 
 /** The positions that the step `restore-consumers` of this stream restores. Pure. */
 export const findRestorablePositions = (view: View, stream: StreamHealth): readonly LostPosition[] =>

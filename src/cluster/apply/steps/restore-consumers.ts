@@ -1,9 +1,12 @@
 import { isSameConsumer } from "../../../backup/loss/consumer-state-loss.ts";
 import { ignoring, RelightError } from "../../../errors.ts";
+import { shellCommand } from "../../../hints/shell-command.ts";
+import { accountName } from "../../../jetstream/accounts/account-name.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
-import { chooseBackups, optionsToRestore } from "../../../restore/choose/choose-backups.ts";
+import { chooseBackups, optionsToRestore, selectBackups } from "../../../restore/choose/choose-backups.ts";
 import { chooseConsumer } from "../../../restore/choose/choose-consumer.ts";
+import { Accidents } from "../../../restore/choose/find-accidents.ts";
 import { watchOf } from "../../../restore/job/await-workers.ts";
 import { deliveryLines, goneLine, moveText } from "../../../restore/merge/report/move-lines.ts";
 import type { ConsumerUndo } from "../../../restore/plan/choices.ts";
@@ -11,8 +14,9 @@ import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { restoreWithoutWaiting } from "../../../restore/restore-streams.ts";
 import { canBeReset } from "../../../restore/send/publish/recreate-consumers.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
-import { type LostPosition, limitToLedger } from "../../plan/lost-positions.ts";
+import { findLostPositions, type LostPosition, limitToLedger } from "../../plan/lost-positions.ts";
 import { findRestorablePositions } from "../../plan/plan-lost-positions.ts";
+import { positionLossText } from "../../state/consumer-positions.ts";
 import { knownOr } from "../../state/known.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
 import { warningMark } from "../recovery-request.ts";
@@ -31,8 +35,7 @@ export async function restoreConsumers(context: StepContext): Promise<CarriedOut
   const { repository } = await snapshots();
   const session = accountOf(context);
   const losses = findRestorablePositions(view, stream);
-  const request = { purpose: "restore", snapshot: "latest", streams: [stream.name] } as const;
-  const { entry } = (await chooseBackups(repository, session, request)).states[0] as StreamState;
+  const entry = await findLastBackup(context, repository);
   const undos: ConsumerUndo[] = [];
   const checks: ManualCheck[] = [];
   // All positions are chosen first, because a swap gives the consumers new creation times.
@@ -47,10 +50,40 @@ export async function restoreConsumers(context: StepContext): Promise<CarriedOut
   const [first, ...others] = undos;
   const batches = canResetAll || !first ? undos : [{ ...first, others }];
   const results = await Array.fromAsync(batches, (undo) => runUndo(context, repository, undo));
+  checks.push(...(await findLateLosses(context, repository, findLostPositions(view, stream))));
   return {
     evidence: results.flatMap(({ evidence }) => evidence),
     checks: [...checks, ...results.flatMap((result) => result.checks ?? [])],
   };
+}
+
+async function findLastBackup(context: StepContext, repository: Repository): Promise<StreamEntry> {
+  const account = await accountName(accountOf(context).api);
+  const { states } = await selectBackups(repository, {
+    purpose: "undo",
+    snapshot: "latest",
+    streams: [streamOf(context)],
+    account,
+  });
+  return (states[0] as StreamState).entry;
+}
+
+/** A consumer can lose its position between the plan and the swap. Only the swap's safety backup shows that. */
+async function findLateLosses(
+  context: StepContext,
+  repository: Repository,
+  planned: readonly LostPosition[],
+): Promise<readonly ManualCheck[]> {
+  const key = keyOf(context);
+  const accidents = await Accidents.open(repository, accountOf(context));
+  const { former } = await accidents.ofConsumers(await findLastBackup(context, repository));
+  return former
+    .filter(({ name, isStateLost }) => isStateLost && !planned.some((loss) => loss.name === name))
+    .map(({ name, position }) => ({
+      step: `ask:consumer:${key} > ${name}`,
+      text: positionLossText(`${key} > ${name}`, "skipped", position),
+      hint: `To restore its position, run: ${shellCommand`relight undo ${key} --consumer ${name}`}`,
+    }));
 }
 
 /** Undefined if no backup has this consumer from before the loss. Changes that were made on request are not undone. */
