@@ -4,6 +4,9 @@
 // had. Then a new stream has losses, restores and retention, and no message of a backup may go missing in silence. With
 // --follow a follower runs, under the conditions of plan-conditions.ts, and the losses are left out. A failed history
 // prints its steps and the command that repeats it. The last line is "N of N histories passed".
+// With --pipelines it plays applications of several streams instead, and no restore may skip their work. --build
+// <directory> then runs the Relight that was built in another checkout.
+import { resolve } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { nameSetting } from "../../test/support/histories/history.ts";
@@ -13,6 +16,7 @@ import type { Played } from "../../test/support/histories/play-history.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
+import { soakPipelines } from "./pipelines.ts";
 import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
@@ -23,6 +27,8 @@ const { values } = parseArgs({
     "server-version": { type: "string" },
     servers: { type: "string" },
     follow: { type: "boolean", default: false },
+    pipelines: { type: "boolean", default: false },
+    build: { type: "string" },
     part: { type: "string" },
     verbose: { type: "boolean", default: false },
   },
@@ -41,7 +47,19 @@ if ((values.part !== undefined && !part) || (part === "losses" && values.follow)
   console.error("--part takes backups or losses, and with --follow only backups");
   process.exit(2);
 }
+if (values.pipelines ? part : values.build) {
+  console.error("--build needs --pipelines, and --part cannot be combined with it");
+  process.exit(2);
+}
+// The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
+Error.stackTraceLimit = 0;
 const options = { version: values["server-version"], servers };
+if (values.pipelines) {
+  const { follow, verbose } = values;
+  const build = values.build && resolve(values.build);
+  const passed = await soakPipelines({ ...options, seed, numbers: [...new Set(numbers)], build, follow, verbose });
+  process.exit(passed ? 0 : 1);
+}
 const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, options));
 await requireServers([...new Set(histories.map(({ setting }) => setting.version))]);
 buildIfStale();
@@ -58,8 +76,6 @@ function report(played: Played): void {
     console.log(`         repeat it with: npm run soak -- histories --seed ${seed} --only ${number} ${where}`);
 }
 
-// The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
-Error.stackTraceLimit = 0;
 const stalls = monitorEventLoopDelay({ resolution: 100 });
 stalls.enable();
 const began = Date.now();

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
-import { dirname } from "node:path";
-import { fileURLToPath } from "node:url";
+import { dirname, join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { serverCache } from "../../src/drill/servers/server-cache.ts";
 import { runInSharedProcess } from "./shared-commands.ts";
 import { isLong } from "./tested-versions.ts";
@@ -108,6 +108,12 @@ export function runRelight(home: string, args: readonly string[], directory = pr
   noteCommand(args);
   const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
   return runInSharedProcess(module, { args, directory, env: environment(home) });
+}
+
+/** Like `runRelight`, with the program that was built in another checkout. */
+export function runRelightOf(checkout: string, home: string, args: readonly string[]): Promise<RelightRun> {
+  const module = pathToFileURL(join(checkout, "dist", "program", "main.js"));
+  return runInSharedProcess(module, { args, directory: process.cwd(), env: environment(home) });
 }
 
 /** The last line of JSON output. */

@@ -7,7 +7,7 @@ import type { RelightRun } from "./relight-process.ts";
 
 const mark = randomUUID();
 const keptIdle = 3;
-/** Processes that wait for a command, each with the variables that Node reads only at its start. */
+/** Processes that wait for a command, each with its module and the variables that Node reads only at its start. */
 const idle: { readonly child: ChildProcess; readonly startedWith: string }[] = [];
 
 /**
@@ -15,9 +15,10 @@ const idle: { readonly child: ChildProcess; readonly startedWith: string }[] = [
  * commands. `module` exports `main`. No process runs two commands at once, and idle ones end with this one.
  */
 export function runInSharedProcess(module: URL, order: CommandOrder): Promise<RelightRun> {
-  const startedWith = JSON.stringify(
+  const startedWith = JSON.stringify([
+    module.href,
     Object.entries(order.env).filter(([name]) => /^(?:NODE_|LC_|LANG$|TZ$)/.test(name)),
-  );
+  ]);
   const at = idle.findLastIndex((one) => one.startedWith === startedWith && one.child.connected);
   const child = (at >= 0 && idle.splice(at, 1)[0]?.child) || start(module, order.env);
   const output = { stdout: "", stderr: "" };

@@ -21,13 +21,18 @@ const configs: Readonly<Record<Kind, readonly History["config"][]>> = {
   batches: [{}],
 };
 
-/** Makes the history with this number, from 1. Of 25 in a row, 10 are on clusters, and each version has 5. Pure. */
-export function planHistory(seed: number, number: number, options: HistoryOptions = {}): History {
-  const dice = new Dice(`history ${seed} ${number}`);
-  const setting: Setting = {
+/** Of 25 numbers in a row, 10 are on clusters, and each version has 5. Pure. */
+export function planSetting(number: number, options: HistoryOptions): Setting {
+  return {
     version: options.version ?? (historyVersions[(number - 1) % historyVersions.length] as string),
     servers: options.servers ?? ([1, 3, 1, 3, 1] as const)[Math.floor((number - 1) / historyVersions.length) % 5] ?? 1,
   };
+}
+
+/** Makes the history with this number, from 1. Pure. */
+export function planHistory(seed: number, number: number, options: HistoryOptions = {}): History {
+  const dice = new Dice(`history ${seed} ${number}`);
+  const setting = planSetting(number, options);
   const kinds: Kind[] = ["plain", "plain", "bucket", "bucket", "bucket", "objects", "objects", "queue"];
   if (versionAtLeast(`${setting.version}.0`, "2.12.0")) kinds.push("batches", "batches");
   const kind = dice.pick(kinds);
