@@ -22,8 +22,8 @@ export interface DeliveryCount {
  * Such a floor does not mean that the consumer needs the whole stream. Pure.
  */
 export function hasUnsetFloor({ config, ack_floor, num_ack_pending }: ReportedPosition): boolean {
-  const startsMidStream = (config.deliver_policy ?? "all") !== "all";
-  return startsMidStream && num_ack_pending > 0 && ack_floor.stream_seq === 0 && ack_floor.consumer_seq === 0;
+  const awaitsFirstAck = num_ack_pending > 0 && ack_floor.stream_seq === 0 && ack_floor.consumer_seq === 0;
+  return awaitsFirstAck && (config.deliver_policy ?? "all") !== "all";
 }
 
 /**
