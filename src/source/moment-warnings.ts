@@ -19,9 +19,14 @@ export function momentWarnings(state: StreamState, reader: StreamReader): readon
   ];
 }
 
-function requeuedWarnings({ requeued }: StreamReader): readonly string[] {
-  if (requeued.count === 0) return [];
-  return [`${named(requeued, "will be queued again")}: the backup may lack the results of the last seconds`];
+function requeuedWarnings({ requeued, unread }: StreamReader): readonly string[] {
+  const groups = [
+    [requeued, "will be queued again"],
+    [unread, "passed the queue between two polls"],
+  ] as const;
+  return groups
+    .filter(([sequences]) => sequences.count > 0)
+    .map(([sequences, what]) => `${named(sequences, what)}: the backup may lack the results of the last seconds`);
 }
 
 function logWarnings({ warnings = [] }: StreamState, { record, requeued }: StreamReader): readonly string[] {

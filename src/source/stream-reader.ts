@@ -54,6 +54,8 @@ export class StreamReader {
   between: BetweenRecords | undefined;
   /** Messages that a queue had dropped, and that are included because the log may lack their results. */
   requeued = new SequenceRanges();
+  /** Such messages that cannot be included, because the follower never read them. */
+  unread = new SequenceRanges();
   readonly #repository: Repository;
   readonly #parts: readonly Part[];
   readonly #until: bigint | undefined;
@@ -90,6 +92,7 @@ export class StreamReader {
     }
     const reader = await StreamReader.#open(repository, state, { ...record, consumers: covered.consumers, live });
     reader.requeued = live.difference(record.live);
+    if (removesAcknowledged(config)) reader.unread = covered.unread;
     return reader;
   }
 

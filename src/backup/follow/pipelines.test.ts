@@ -15,7 +15,7 @@ import { selectStreams } from "../../source/select-streams.ts";
 const inputs = ["EVENTS", "JOBS"];
 
 /** Workers have finished three messages of each input, and the log says so. It lacks their results until `endOutage`. */
-async function startPipeline(context: TestContext) {
+async function startPipeline(context: TestContext, { unreadJobs = 0 } = {}) {
   const story = await RepositoryStory.start("2.15");
   const target = await RepositoryStory.start("2.15");
   const outage = Promise.withResolvers<void>();
@@ -42,8 +42,10 @@ async function startPipeline(context: TestContext) {
     if (request[0] === "RESULTS") await outage.promise;
     return await streamInfo(...request);
   });
+  await story.publish("JOBS", unreadJobs);
+  const finishedIn = (stream: string): number => 3 + (stream === "JOBS" ? unreadJobs : 0);
   for (const stream of inputs) {
-    const deliveries = await fetchMessages(nc, stream, "worker", 3);
+    const deliveries = await fetchMessages(nc, stream, "worker", finishedIn(stream));
     for (const { sequence } of deliveries) await publishOne(nc, { subject: `RESULTS.${stream}.${sequence}` });
     await answer(nc, deliveries);
   }
@@ -51,7 +53,7 @@ async function startPipeline(context: TestContext) {
   await eventually(async () => {
     for (const stream of inputs) {
       const { consumers } = await story.repository.readRecord((await stateOf(story.repository, stream)).entry.record);
-      assert.equal(consumers[0]?.ack_floor.stream_seq, 3);
+      assert.equal(consumers[0]?.ack_floor.stream_seq, finishedIn(stream));
     }
   });
   const countResults = async (): Promise<number> => (await stateOf(story.repository, "RESULTS")).entry.messages;
@@ -100,6 +102,13 @@ describe("a followed pipeline", () => {
       "2 messages will be queued again (sequences 2 to 3): the backup may lack the results of the last seconds",
     ]);
     assert.deepEqual(await countRedeliveries(), [3, 4]);
+  });
+
+  it("FO-26: the plan names a job that was never read, and whose result the log may lack", widens, async (context) => {
+    const { story } = await startPipeline(context, { unreadJobs: 1 });
+    const [jobs] = repositorySources(story.repository, [await stateOf(story.repository, "JOBS")]);
+    const warnings = (await jobs?.describe())?.warnings ?? [];
+    assert.match(warnings.join("\n"), /^1 message passed the queue between two polls \(sequence 4\)/m);
   });
 
   it("FO-26: under load, no state skips an event that passes through a queue", widens, async (context) => {

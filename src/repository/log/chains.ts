@@ -98,6 +98,7 @@ export function followedRecord(
   const covered = coveredStates && {
     consumers: withUnused(consumersAfter(record.consumers, coveredStates), consumers),
     live: stored.difference(unionOf(coveredStates.map(({ seen }) => seen.gone))),
+    unread: unionOf(states.slice(coveredStates.length).map(({ seen }) => seen.gone)).difference(stored),
   };
   return {
     ...record,

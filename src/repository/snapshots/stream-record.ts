@@ -150,7 +150,12 @@ interface FollowedPart {
   /** New messages that this state may have had, and that were gone before they were read. */
   readonly missed: SequenceRanges;
   /** Set if the log may lack the results of the latest acknowledgements: the state without those, and without later deletions. */
-  readonly covered?: Pick<StreamRecord, "consumers" | "live"> | undefined;
+  readonly covered?: CoveredState | undefined;
+}
+
+interface CoveredState extends Pick<StreamRecord, "consumers" | "live"> {
+  /** Messages that came and went since that state, before the follower read them. */
+  readonly unread: SequenceRanges;
 }
 
 /** How many keys or objects a bucket has, and usually has. Times are RFC 3339. */
