@@ -60,6 +60,16 @@ export const pendingStories = {
     assert.deepEqual((await scene.consumeAll("ship", 11)).toSorted(), scene.sent.slice(20));
     await scene.assertUntouched();
   },
+
+  async "a deleted consumer that goes back to a time may repeat what it received since"(stage: ConsumerStage) {
+    const scene = await ConsumerScene.open("DELETED", stage);
+    const before = new Date().toISOString();
+    await scene.send(2);
+    await scene.consume("ship", 12);
+    await scene.delete("ship");
+    assert.match(await scene.undoShip("--at", before), /may get up to 12 messages twice/);
+    assert.deepEqual(await scene.consumeAll("ship", 12), scene.sent.slice(20));
+  },
 } as const;
 
 /** A restore without an exact state: servers before 2.15 make no snapshot of a stream in memory. */

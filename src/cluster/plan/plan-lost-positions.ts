@@ -65,7 +65,7 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
   const { name, position, intactAt } = loss;
   const accept = shellCommand`--accept ${key}`;
   if (!loss.isInRepository) {
-    return `No repository has a backup of this consumer. Create it again with opt_start_seq ${position + 1}. Then pass ${accept}, also if the consumer is right as it is.`;
+    return `No backup of this consumer was found. If a repository has one, name it with ${Flag.repository}. Otherwise create the consumer again with opt_start_seq ${position + 1}. Then pass ${accept}, also if the consumer is right as it is.`;
   }
   const undo = shellCommand`relight undo ${key} --consumer ${name} --at ${intactAt}`;
   if (loss.mayBeRecreated) {

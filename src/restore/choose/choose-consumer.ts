@@ -44,8 +44,10 @@ export async function chooseConsumer(
   }
   const found = await consumerAt(repository, last, name, at ?? new Date(last.takenAt));
   if (at && found) {
-    const next = former.findLast(({ backup = "" }) => backup >= (found.seen.backup ?? ""))?.next;
-    const then = { ...found.seen, cause: "went-back", foundAt: at.toISOString(), next } as const;
+    const lostSince = former.findLast(({ backup = "" }) => backup >= (found.seen.backup ?? ""));
+    // A consumer that was deleted later may have received every message up to then.
+    const foundAt = lostSince?.foundAt ?? at.toISOString();
+    const then = { ...found.seen, cause: "went-back", foundAt, next: lostSince?.next } as const;
     return { undo: { name, former: [then], isToTime: true } };
   }
   if (!at && former.length > 0) {

@@ -30,7 +30,7 @@ export async function warnOfMixedRuns(
   const older = new Set(await findOlder(repository, backups, input));
   const warning =
     `its backup is from an earlier run than that of ${input.entry.stream} (${timeText(input.entry.takenAt)}), ` +
-    "so it may lack the results of messages that are restored as acknowledged";
+    "so it may lack the results of messages that are restored as acknowledged; a snapshot of all streams avoids this";
   return states.map((state) =>
     older.has(state) ? { ...state, warnings: [...(state.warnings ?? []), warning] } : state,
   );
