@@ -70,6 +70,8 @@ export interface ConsumerUndo {
   readonly former: readonly FormerConsumer[];
   /** A person has named the time of that position, so all that the consumer has acknowledged since is delivered again. */
   readonly isToTime?: boolean | undefined;
+  /** The time that the operator has named; RFC 3339. */
+  readonly at?: string | undefined;
   /** Further consumers of the stream, which are moved in the same swap. */
   readonly others?: readonly ConsumerUndo[] | undefined;
 }

@@ -60,9 +60,8 @@ export function withSwapOffer(error: unknown, stream: string, choices: Choices):
   const { consumer, keepOrder, safetyDirectory } = choices;
   const isServerFailure = isRelightError(error, "API_ERROR", "RESTORE_FAILED", "PERMISSION_DENIED");
   if (!consumer || !(isServerFailure || gotNoAnswer(error))) return error;
-  const at = consumer.isToTime ? consumer.former[0]?.foundAt : undefined;
   const typed = [Flag.noAppend, ...(keepOrder ? [Flag.keepOrder] : [])];
-  const command = suggested`relight undo ${stream} --consumer ${consumer.name} --at ${at} --safety-dir ${safetyDirectory} ${{ typed }}`;
+  const command = suggested`relight undo ${stream} --consumer ${consumer.name} --at ${consumer.at} --safety-dir ${safetyDirectory} ${{ typed }}`;
   const offer = "Or rebuild the stream with a swap, which keeps every message but blocks publishers while it runs:";
   return new RelightError(error.code, `could not reset consumer "${consumer.name}": ${error.message}`, {
     cause: error,
