@@ -78,7 +78,7 @@ export class AccountBackup {
       this.#remaining.set(info.config.name, { info, phase: readPhaseOf(info.config) });
   }
 
-  /** Lists the streams, and adds the positions of their consumers to the context. Throws what `accountStreams` throws. */
+  /** Lists the streams and records their consumer positions in the context. Throws the errors of `accountStreams`. */
   static async begin(context: StoreContext, options: AccountOptions): Promise<AccountBackup> {
     const listing = await accountStreams(context, context.run.known, options);
     const backup = new AccountBackup(context.account, listing, options);
@@ -95,7 +95,10 @@ export class AccountBackup {
     return [...this.#remaining.values()].some((stream) => stream.phase === phase);
   }
 
-  /** Stores the streams of one phase. `isListOutdated`: the run has read something since it listed them. Throws CANCELLED. */
+  /**
+   * Stores the streams of one phase. With `isListOutdated`, it refreshes their states first, so that no stream ends before
+   * the positions or phases that the run has already read. Throws CANCELLED.
+   */
   async store(context: StoreContext, phase: ReadPhase, isListOutdated: boolean): Promise<void> {
     const current = isListOutdated ? await this.#refresh(context, phase) : undefined;
     const stateOf = async (info: StreamInfo): Promise<SeenStream> => {

@@ -48,7 +48,7 @@ export async function chooseConsumer(
     // A consumer that was deleted later may have received every message up to then.
     const foundAt = lostSince?.foundAt ?? at.toISOString();
     const then = { ...found.seen, cause: "went-back", foundAt, next: lostSince?.next } as const;
-    return { undo: { name, former: [then], isToTime: true, at: at.toISOString() } };
+    return { undo: { name, former: [then], at: at.toISOString() } };
   }
   if (!at && former.length > 0) {
     const exact = await Array.fromAsync(former, (one) => withFollowedPosition(repository, last, one));

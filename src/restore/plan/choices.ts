@@ -68,9 +68,7 @@ export interface ConsumerUndo {
   readonly name: string;
   /** Oldest first. Empty: it has lost none. */
   readonly former: readonly FormerConsumer[];
-  /** A person has named the time of that position, so all that the consumer has acknowledged since is delivered again. */
-  readonly isToTime?: boolean | undefined;
-  /** The time that the operator has named; RFC 3339. */
+  /** The requested point in time; RFC 3339. Messages acknowledged after it are redelivered. */
   readonly at?: string | undefined;
   /** Further consumers of the stream, which are moved in the same swap. */
   readonly others?: readonly ConsumerUndo[] | undefined;

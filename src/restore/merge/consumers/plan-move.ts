@@ -47,7 +47,8 @@ const mostCounted = { messages: 100_000, bytes: 256 * 1024 * 1024 };
 
 /** Plans the undo of one consumer. It reads messages only for times and filters. Throws what the stream's source throws. */
 export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<PlannedMove> {
-  const { name, former, isToTime } = undo;
+  const { name, former } = undo;
+  const isToTime = undo.at !== undefined;
   const { stream, signal } = ground;
   const info = ground.consumers.find((one) => one.name === name);
   const [first, last] = [former[0], former.at(-1)] as [FormerConsumer, FormerConsumer];
@@ -80,7 +81,7 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
   const { position, kept, because } = decision;
   const isInPlace = situation.live && situation.live.delivered <= stream.lastSequence;
   const changes = count("missed") + count("again") + count("skipped");
-  const hasNothingToReplay = isToTime === true && info !== undefined && isUnchanged(last, info);
+  const hasNothingToReplay = isToTime && info !== undefined && isUnchanged(last, info);
   const liveRepeats = situation.live ? situation.live.delivered - situation.live.position : 0;
   return {
     way: isInPlace && (changes === 0 || hasNothingToReplay) ? "none" : decision.way,
