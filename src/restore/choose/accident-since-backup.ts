@@ -1,41 +1,22 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
-import type { KeyCount } from "../../backup/loss/count-keys.ts";
-import { objectDeletionMoments } from "../../backup/loss/deletion-moments.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
-import type { Session } from "../../jetstream/session.ts";
-import type { Repository } from "../../repository/repository.ts";
-import {
-  isMadeBy,
-  isSuperseded,
-  isUndone,
-  type RestoreRecord,
-  type restoresSince,
-} from "../../repository/restores/restore-records.ts";
-import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { isMadeBy, isSuperseded, isUndone, type RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { lostCountOfDeliveries } from "../merge/were-consumed.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
-import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
-import { backupsBetween, countLiveKeys, deletionSince, followedAround } from "./deleted-keys.ts";
+import { accident, type FoundAccident } from "./accident.ts";
+import { countLiveKeys } from "./deleted-keys.ts";
 import { type LaterStream, lossBetween, showsPurge } from "./loss-between.ts";
-import type { LossesInLog, Span } from "./losses-in-log.ts";
-
-/** What the search for the accidents of one account knows. Its functions throw the errors of repository and API. */
-export interface Search {
-  readonly repository: Repository;
-  readonly session: Session;
-  /** Those that were made on these servers. */
-  readonly restores: readonly RestoreRecord[];
-  readonly since: ReturnType<typeof restoresSince>;
-  readonly log: LossesInLog;
-}
+import type { Span } from "./losses-in-log.ts";
+import { massDeletionAccident } from "./mass-deletion.ts";
+import { lastStates, type Search, snapshotOf } from "./search.ts";
 
 /** The loss that the live stream shows against its last backup. `evenSmall`: also one of a few messages. */
 export async function accidentSinceBackup(
@@ -65,23 +46,8 @@ export async function accidentSinceBackup(
     (restored && lossSince(restored, last, later.info, isSame));
   const isSettled = isSetBack || isUndone(search.since(last), last);
   const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isSettled;
-  const keys = mayHaveDeletions && (await massDeletion(search, last, base, count, evenSmall));
-  if (keys) {
-    const during = keys.start === base.entry ? [] : await backupsBetween(search.repository, keys.start, last.takenAt);
-    const moments =
-      last.record.followed &&
-      (count.moments ?? (await objectDeletionMoments({}, search.session, info, base.record.through)));
-    const followed = await followedAround(search.repository, base.entry, moments);
-    const states = inTimeOrder([
-      { entry: keys.start },
-      ...during,
-      ...followed,
-      { entry: base.entry },
-      ...(await lastStates(search, last)),
-    ]);
-    const found = accident("messages-lost", keys.start, states);
-    return withDeletion(found, { keys: keys.deleted, upTo: count.through });
-  }
+  const deletion = mayHaveDeletions && (await massDeletionAccident(search, { last, base, info, count }, evenSmall));
+  if (deletion) return deletion;
   if (kind) return withDoubt(search, accident(kind, last, await lastStates(search, last)), known, later);
   if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
     return undefined;
@@ -105,44 +71,6 @@ export async function lookAtLive(
   return { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
 }
 
-/** A mass deletion that goes on after the last backup, with the last backup before its beginning. */
-async function massDeletion(
-  search: Search,
-  last: StreamEntry,
-  base: Pick<Span, "entry" | "record">,
-  count: KeyCount,
-  isNamed: boolean,
-) {
-  const { entry, record } = base;
-  // An undo since that backup has ended the fall that it saw.
-  const { keyLevel } = record;
-  const isOver = keyLevel && search.since(last).length > 0;
-  const found = deletionSince(
-    { entry, record: isOver ? { ...record, keyLevel: { ...keyLevel, fall: undefined } } : record },
-    count,
-    isNamed,
-  );
-  if (!found) return undefined;
-  const { record: place, takenAt } = found.backup;
-  // Retention may have deleted that backup.
-  const first = takenAt !== entry.takenAt && (await search.repository.readRecord(place).catch(unlessUnreadable));
-  const start = first
-    ? { ...entry, record: place, takenAt, messages: first.live.count, lastSequence: first.through }
-    : entry;
-  return { deleted: found.deleted, start };
-}
-
-/** The backup that a followed state builds on. */
-export async function snapshotOf(
-  search: Pick<Search, "repository">,
-  last: StreamEntry,
-): Promise<Pick<Span, "entry" | "record">> {
-  const { followed, ...place } = last.record;
-  const record = await search.repository.readRecord(place);
-  const own = { record: place, messages: record.live.count, lastSequence: record.through };
-  return { record, entry: followed ? { ...last, ...own, takenAt: followed.since } : last };
-}
-
 /** The loss in a span, with the followed states just before it. `isLast`: its log is searched at any age. */
 export async function accidentWithin(search: Search, span: Span, isLast = false): Promise<FoundAccident | undefined> {
   const { entry, record, later } = span;
@@ -163,16 +91,6 @@ function withDoubt({ restores }: Search, found: FoundAccident, known: StreamReco
   // A consumer that an undo has put back may count from 0.
   const restored = restores.findLast((one) => keyOf(one) === keyOf(found) && !one.movedConsumers);
   return lostCountOfDeliveries(known.consumers, later.consumers, restored?.at) ? { ...found, isUnclear: true } : found;
-}
-
-/** Until a backup follows a merge, the last backup has only what the stream had before it. */
-export async function lastStates(search: Search, last: StreamEntry): Promise<StreamState[]> {
-  const later = search.restores.filter((one) => keyOf(one) === keyOf(last) && one.at > last.takenAt);
-  const times = [...new Set(later.flatMap(({ backups }) => backups))].filter((time) => time < last.takenAt).sort();
-  const states = await Array.fromAsync(times, async (time) =>
-    (await statesAt(search.repository, new Date(time), { withSafety: true })).get(keyOf(last)),
-  );
-  return [...states.filter((state) => state !== undefined), { entry: last }];
 }
 
 /** A loss after a restore that no backup has followed. `isSame`: nobody has created the stream again since. */

@@ -38,13 +38,15 @@ import {
   isNoted,
   isSameStart,
 } from "./accident.ts";
-import { accidentSinceBackup, lastStates, type Search } from "./accident-since-backup.ts";
+import { accidentSinceBackup } from "./accident-since-backup.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
-import { type Followed, reportedAccidents, unreportedAccident } from "./earlier-accidents.ts";
+import { type Followed, reportedAccidents } from "./earlier-accidents.ts";
 import { formerPositions } from "./former-positions.ts";
 import { limitAccident } from "./limit-accident.ts";
 import { LossesInLog } from "./losses-in-log.ts";
 import { withRestoredParts } from "./restored-parts.ts";
+import { lastStates, type Search } from "./search.ts";
+import { unreportedAccident } from "./unreported-accident.ts";
 
 const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
 

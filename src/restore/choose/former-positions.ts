@@ -8,7 +8,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
-import { type Search, snapshotOf } from "./accident-since-backup.ts";
+import { type Search, snapshotOf } from "./search.ts";
 
 /**
  * The positions that the consumers of a live stream have lost, oldest first: those that backups have found, and those

@@ -13,9 +13,10 @@ import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { timeText } from "../../text/text.ts";
 import { accident, type FoundAccident, inTimeOrder } from "./accident.ts";
-import { lookAtLive, type Search, snapshotOf } from "./accident-since-backup.ts";
+import { lookAtLive } from "./accident-since-backup.ts";
 import { backupsBetween } from "./deleted-keys.ts";
 import type { Span } from "./losses-in-log.ts";
+import { type Search, snapshotOf } from "./search.ts";
 
 /**
  * A limit that was lowered and has removed messages. No backup reports that, because it is often meant. It ends with its

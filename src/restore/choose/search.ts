@@ -1,0 +1,38 @@
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamState, statesAt } from "../../source/choose-state.ts";
+import type { LossesInLog, Span } from "./losses-in-log.ts";
+
+/** What the search for the accidents of one account knows. Its functions throw the errors of repository and API. */
+export interface Search {
+  readonly repository: Repository;
+  readonly session: Session;
+  /** Those that were made on these servers. */
+  readonly restores: readonly RestoreRecord[];
+  readonly since: ReturnType<typeof restoresSince>;
+  readonly log: LossesInLog;
+}
+
+/** The backup that a followed state builds on. */
+export async function snapshotOf(
+  search: Pick<Search, "repository">,
+  last: StreamEntry,
+): Promise<Pick<Span, "entry" | "record">> {
+  const { followed, ...place } = last.record;
+  const record = await search.repository.readRecord(place);
+  const own = { record: place, messages: record.live.count, lastSequence: record.through };
+  return { record, entry: followed ? { ...last, ...own, takenAt: followed.since } : last };
+}
+
+/** Until a backup follows a merge, the last backup has only what the stream had before it. */
+export async function lastStates(search: Search, last: StreamEntry): Promise<StreamState[]> {
+  const later = search.restores.filter((one) => keyOf(one) === keyOf(last) && one.at > last.takenAt);
+  const times = [...new Set(later.flatMap(({ backups }) => backups))].filter((time) => time < last.takenAt).sort();
+  const states = await Array.fromAsync(times, async (time) =>
+    (await statesAt(search.repository, new Date(time), { withSafety: true })).get(keyOf(last)),
+  );
+  return [...states.filter((state) => state !== undefined), { entry: last }];
+}
