@@ -5,6 +5,7 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { oldest } from "../../source/apply-limits.ts";
 import { evicted, type RunClock } from "./evicted.ts";
 import { lacksRetained } from "./lacks-retained.ts";
+import { isLargeLoss } from "./loss-threshold.ts";
 import { notReplaced, type Shortfall } from "./not-replaced.ts";
 import { type CurrentStream, changeOf } from "./stream-change.ts";
 
@@ -20,10 +21,6 @@ export interface LaterMessages {
    */
   readonly wereConsumed?: ((gone: SequenceRanges, unseen: number) => boolean) | undefined;
 }
-
-/** A loss that is not small is at least this share of the messages, or this many. */
-const lossShare = 0.1;
-const lossMessages = 1_000;
 
 /** Whether more messages of a backup are gone than the stream's limits and consumers explain. Pure. */
 export function lacksMessages(known: StreamRecord, { stream, times, evenSmall, wereConsumed }: LaterMessages): boolean {
@@ -42,7 +39,7 @@ export function lacksMessages(known: StreamRecord, { stream, times, evenSmall, w
   // Only certain losses are counted, which may be a small part of a purge.
   const isHalved = live.count < known.live.count / 2 && live.countUpTo(known.through) === 0;
   const isLoss = ({ lost, of }: Shortfall): boolean =>
-    lost > 0 && (evenSmall || !mayDelete || isHalved || lost >= Math.min(lossMessages, lossShare * of));
+    lost > 0 && (evenSmall || !mayDelete || isHalved || isLargeLoss(lost, of));
   return notReplaced(change, byLimits).some(isLoss);
 }
 
