@@ -11,7 +11,12 @@ const passingMs = 60_000;
 const catchUpMs = 120_000;
 
 const idOf = ({ subject, name }: Pick<ClusterFault, "subject" | "name">): string => `cluster ${subject} ${name}`;
-const isOfLoss = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith(idOf({ subject: "disk", name: "" }));
+const isOfLoss = ({ code }: Pick<Alarm, "code">): boolean => code === "lost-disk";
+
+function codeFields({ subject, name }: ClusterFault): Pick<Alarm, "code" | "subject"> {
+  if (subject === "disk") return { code: "lost-disk" };
+  return subject === "stream" ? { code: "stream-group", subject: name } : {};
+}
 
 /** Turns probes of a cluster into alarms. Times are those of `clock.monotonic()`. */
 export class ClusterAlarms {
@@ -69,6 +74,7 @@ export class ClusterAlarms {
         ([id, { fault, since }]): Alarm => ({
           id,
           kind: "cluster",
+          ...codeFields(fault),
           account: null,
           stream: null,
           until: null,
@@ -80,11 +86,11 @@ export class ClusterAlarms {
   }
 
   /** Whether a backup has seen a stream fail or go back, and the cluster's alarm for the same cause may still come. */
-  mayExplainSoon({ id, kind, account, stream }: Alarm, now = this.#clock.monotonic()): boolean {
+  mayExplainSoon({ id, kind, code, account, stream }: Alarm, now = this.#clock.monotonic()): boolean {
     if (this.#sight?.isCluster !== true) return false;
     const key = `${account}/${stream}`;
     if (kind === "stream-not-backed-up") return now - (this.#failedAt.get(key) ?? Number.NEGATIVE_INFINITY) < catchUpMs;
-    if (!id.startsWith("went-back ")) return false;
+    if (code !== "went-back") return false;
     const since = this.#waiting.get(id) ?? now;
     this.#waiting.set(id, since);
     const isUnclear = this.#seenAt <= since || this.#sight.unsettled.includes(key);

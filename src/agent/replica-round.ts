@@ -52,7 +52,7 @@ export function inTurn(
  * have lost them. Pure.
  */
 export function doubtedStreams({ ranAt = "" }: ReplicasReport, alarms: readonly RaisedAlarm[]): ReadonlySet<string> {
-  const losses = alarms.filter(({ id, since }) => id.startsWith("messages-lost ") && since > ranAt);
+  const losses = alarms.filter(({ code, since }) => code === "messages-lost" && since > ranAt);
   return new Set(losses.map(({ account, stream }) => `${account}/${stream}`));
 }
 

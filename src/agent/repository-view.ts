@@ -176,7 +176,7 @@ export class RepositoryView {
     const failures = this.failures && { ...this.failures, repository, last: this.#lastFailure };
     const facts = { ...this.facts, failures, seen: this.seen, unmoved: this.unmoved?.() };
     return alarmsOf(facts, this.overview, this.whereabouts).filter(
-      ({ id }) => !/^(?:not-followed|no-follower) /.test(id),
+      ({ code }) => code !== "not-followed" && code !== "no-follower",
     );
   }
 }

@@ -173,7 +173,17 @@ export class BackupRepository {
   async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
     const states = await statesOf(await this.#oneSite(at), momentOf(at));
     return [...states.values()].map(
-      ({ entry: { record: _record, packs: _packs, beforeLosses: _losses, isSafety: _safety, ...entry } }) => entry,
+      ({
+        entry: {
+          record: _record,
+          packs: _packs,
+          beforeLosses: _pinned,
+          losses: _losses,
+          auditedUntil: _audited,
+          isSafety: _safety,
+          ...entry
+        },
+      }) => entry,
     );
   }
 

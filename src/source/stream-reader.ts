@@ -96,8 +96,10 @@ export class StreamReader {
     return reader;
   }
 
-  static async #open(repository: Repository, state: StreamState, record: StreamRecord): Promise<StreamReader> {
-    const { next, until } = state;
+  static async #open(repository: Repository, state: StreamState, whole: StreamRecord): Promise<StreamReader> {
+    const { next, until, survivors } = state;
+    const leftOut = survivors && SequenceRanges.fromBytes(Buffer.from(survivors, "base64"));
+    const record = leftOut ? { ...whole, live: whole.live.difference(leftOut) } : whole;
     const later = next && until && (await StreamReader.#readRecord(repository, next));
     if (!later || isOtherBranch(record, later)) {
       const part = { ...record, place: state.entry.record };

@@ -28,6 +28,8 @@ export interface StreamState {
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */
   readonly deletedUpTo?: number | undefined;
+  /** Jobs that a queue still had after a purge: see `EarlierStream.purge`. They are left out, as workers may have finished them. */
+  readonly survivors?: string | undefined;
   /** A reported loss has followed this state, and is open. Its merge ends that loss, also if nothing comes back. */
   readonly isBeforeLoss?: boolean | undefined;
   /** A person has named this time, or the snapshot of it; RFC 3339. That gives up what came later. */

@@ -1,9 +1,9 @@
+import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type HistoryTrace, isSameHistory, reusesSequences } from "./history-trace.ts";
 import { type LaterMessages, lacksMessages } from "./lacks-messages.ts";
 
-/** The words for a loss, as snapshots store them. `went-back`: the same stream does not continue what it had. */
-export type LossKind = "vanished" | "created-anew" | "went-back" | "messages-lost";
+export type { LossKind };
 
 /** A stream as a backup or the ledger remembers it. */
 export interface EarlierState {

@@ -1,6 +1,7 @@
 import { tmpdir } from "node:os";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
+import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { readSuspects } from "../../repository/reports/differences.ts";
 import { reportRepack } from "../../repository/reports/repacks.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
@@ -249,20 +250,23 @@ async function storeAndCommit(
   const raftGroups = done.flatMap((one) => one.raftGroups).slice(0, 30);
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
   if (!isSameServer()) await options.confirmSite?.();
-  const snapshot = await run.commit({
-    tool,
-    server,
-    site,
-    serverIds: connection?.info && [connection.info.server_id],
-    streamServers: servers.standaloneIds,
-    raftGroups: raftGroups.length > 0 ? Object.fromEntries(raftGroups) : undefined,
-    whole: options.listed ? undefined : wholeAccounts(visited, content, { shard: run.shard, isSite: !!siteRecord }),
-    siteRecord,
-    blocked: options.listed ? undefined : blocked.map(named),
-    restoring: restoring?.map(named),
-    beforeReplacing: options.beforeReplacing,
-    ...content,
-  });
+  const snapshot = await run.commit(
+    {
+      tool,
+      server,
+      site,
+      serverIds: connection?.info && [connection.info.server_id],
+      streamServers: servers.standaloneIds,
+      raftGroups: raftGroups.length > 0 ? Object.fromEntries(raftGroups) : undefined,
+      whole: options.listed ? undefined : wholeAccounts(visited, content, { shard: run.shard, isSite: !!siteRecord }),
+      siteRecord,
+      blocked: options.listed ? undefined : blocked.map(named),
+      restoring: restoring?.map(named),
+      beforeReplacing: options.beforeReplacing,
+      ...content,
+    },
+    await readAuditEvents(repository, restores.reports),
+  );
   if (options.repack) await ifWritable(reportRepack(repository, { snapshot: snapshot.id, packs: [...packs] }));
   return {
     snapshot,

@@ -12,6 +12,7 @@ import { countText } from "../../text/text.ts";
 import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
+import type { CheckedPurges } from "./check-purges.ts";
 import { skippingText } from "./consumers-ahead.ts";
 import type { History } from "./decide-history.ts";
 import { type FirstLook, lastBackupOf, sameStreamBackup } from "./decide-reading.ts";
@@ -31,6 +32,7 @@ export interface Reading {
   readonly keys: JudgedKeys;
   /** Undefined without a last backup. */
   readonly history: History | undefined;
+  readonly purges?: CheckedPurges | undefined;
   readonly merged: MergedSegments;
 }
 
@@ -47,11 +49,13 @@ export interface NewBackup {
 export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): NewBackup {
   const { account, stream, isSafety } = run;
   const { consumers, ahead, expired, restores } = look;
-  const { stored, history, keys, merged } = reading;
+  const { stored, history, keys, purges, merged } = reading;
   const { info, takenAt, live, through, exactThrough, marks } = stored;
   const last = lastBackupOf(look);
   const continued = sameStreamBackup(last, reading.checked);
-  const losses = history?.beforeLosses ?? look.before?.beforeLosses ?? [];
+  const comparedLosses = history?.beforeLosses ?? look.before?.beforeLosses ?? [];
+  const purge = purges?.loss;
+  const losses = purge ? [...new Set([purge.note.backupAt, ...comparedLosses])].sort().reverse() : comparedLosses;
   const openLosses = losses.filter((time) => !expired.has(time));
   const former = formerConsumers(last && { record: last.record, takenAt: last.entry.takenAt, restores }, {
     config: info.config,
@@ -81,13 +85,14 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     marks,
     segments: merged.segments,
     pages: last?.record.pages,
-    before: withoutExpired(pinnedBackups(look, reading), losses, expired),
+    before: withoutExpired(withPinned(pinnedBackups(look, reading), purge?.pinned), losses, expired),
     keyLevel: keys.level,
     lowered: continued && limitsLowered(continued, info.config, takenAt),
     former: former.length > 0 ? former : undefined,
     serverId: info.config.storage === "memory" ? run.serverId : undefined,
   };
   const hasReplacedValues = exactThrough !== undefined && overwritesMessages(info.config);
+  const auditedUntil = purges?.auditedUntil ?? look.before?.auditedUntil;
   const entry = {
     account,
     stream,
@@ -98,6 +103,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     lastSequence: through,
     compared: comparedAfter(reading, run.started),
     isSafety,
+    ...(auditedUntil && { auditedUntil }),
   };
   return { record, entry };
 }
@@ -119,6 +125,17 @@ function pinnedBackups({ before, intact, loss }: FirstLook, { history, keys }: R
   // A mass deletion that an earlier backup has reported goes on.
   const deletion = { ...newest.deletion, ...keys.deletion };
   return [{ ...newest, deletion, reason: keys.reason ?? newest.reason }, ...older];
+}
+
+/** Inserts the state before a purge, which may be pinned already for another reason. */
+function withPinned(pinned: readonly EarlierStream[], added: EarlierStream | undefined): readonly EarlierStream[] {
+  if (!added) return pinned;
+  const { same: [existing] = [], others = [] } = Object.groupBy(pinned, ({ takenAt }) =>
+    takenAt === added.takenAt ? "same" : "others",
+  );
+  const at = [...new Set([...(existing?.purge?.at ?? []), ...(added.purge?.at ?? [])])].sort();
+  const merged = { ...added, ...existing, purge: { ...added.purge, at } };
+  return [merged, ...others].sort((a, b) => b.takenAt.localeCompare(a.takenAt));
 }
 
 function comparedAfter({ stored, checked, merged }: Reading, started: string): Compared {
@@ -154,6 +171,7 @@ export function notesOf(
     notes.push({ code: "consumers-missing", text });
   }
   notes.push(...(reading?.history?.notes ?? []));
+  if (reading?.purges?.loss) notes.push(reading.purges.loss.note);
   if (reading?.stored.incomplete) notes.push({ code: "incomplete", text: reading.stored.incomplete });
   const skipping = skippingText(ahead, record?.former);
   if (skipping) notes.push({ code: "consumer-ahead", text: skipping });

@@ -12,7 +12,7 @@ import type { CurrentStream } from "../loss/stream-change.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** A loss as a backup run reports it. */
-export type Loss = Pick<Unexpected, "code" | "text">;
+export type Loss = Pick<Unexpected, "code" | "text" | "backupAt" | "audit">;
 
 /** The loss of a stream that does not continue its last backup. `text` gives the evidence. */
 export function newBranch(known: StreamRecord, { created }: StreamInfo, text: string): Loss | undefined {

@@ -3,18 +3,14 @@ import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { type LatestState, latestStates, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
-import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { EarlierStream, Segment } from "../../repository/snapshots/stream-record.ts";
-import { StreamReader } from "../../source/stream-reader.ts";
+import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { compareEnd, otherStream } from "./continue-stream.ts";
 import { findLossOfMessages, type Loss } from "./find-loss.ts";
 import { exactState, seeStream } from "./live-messages.ts";
-import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
-
-type Storing = Pick<StoreContext, "repository" | "run" | "now" | "signal">;
+import { type Storing, storeFollowedState } from "./store-followed-state.ts";
 
 /** What the server lacks of a followed state. */
 export interface FollowedLoss extends Pick<EarlierStream, "followed"> {
@@ -95,31 +91,11 @@ async function lossOf(
   return lost || seen.info.created !== known.created ? { followed, lost } : undefined;
 }
 
-/**
- * Stores the last followed state after a backup, with its messages in packs. `isGone`: the server no longer has
- * that history. The results of its last acknowledgements may be lost with it, so it is stored as a restore takes it.
- */
-async function storeNewest(
-  { repository, run, now, signal }: Storing,
-  last: StreamEntry,
-  isGone: boolean,
-): Promise<StreamEntry> {
+/** Stores the last followed state after a backup. */
+async function storeNewest(context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> {
+  const { repository, run } = context;
   // The follower may have gone on since the run began.
   const entry = (await withFollowed(repository, new Map([[keyOf(last), last]]), run.shard)).get(keyOf(last)) ?? last;
   if (!entry.record.followed) return last;
-  const reader = await StreamReader.openToRestore(repository, { entry, coveredAcksOnly: isGone });
-  const { followed: _followed, ...state } = reader.record;
-  const isOwn = ({ isPart, first }: Segment): boolean => isPart === undefined && first <= last.lastSequence;
-  const kept = state.segments.filter(isOwn);
-  const store = new SegmentStore(run.messages, repository.hash, { known: [] });
-  const only = state.live.above(kept.at(-1)?.last ?? 0);
-  for await (const _segment of reader.read((batch) => store.messages(batch), { only, signal })) await store.room();
-  // The run's clock may be behind the follower's, and what the run sees next must be later.
-  const ms = Math.min(Date.parse(entry.takenAt), Date.parse(now()) - 1);
-  const takenAt = new Date(Math.max(ms, Date.parse(last.takenAt) + 1)).toISOString();
-  const record = { ...state, takenAt, exactThrough: undefined, segments: [...kept, ...(await store.finish())] };
-  const { record: place, packs } = await storeRecord(run, record);
-  // The run reads them like those of any last backup.
-  for (const writer of [run.messages, run.records, ...run.pages]) await writer.finish();
-  return { ...entry, takenAt, record: place, packs, messages: record.live.count };
+  return await storeFollowedState(context, { entry, base: last, isGone });
 }

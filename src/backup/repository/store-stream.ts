@@ -6,6 +6,7 @@ import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-in
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
+import { checkPurges, pendingPurges } from "./check-purges.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
@@ -58,10 +59,11 @@ export async function storeStream(
   const look = await lookAt(context, listed, judgedBy);
   if (!look) return undefined;
   const isHeld = look.consumers.some(({ config }) => isHeldConsumer(config));
-  const named = ({ code, text }: Loss): Unexpected => ({ account, stream, code, text });
+  const named = (note: Loss): Unexpected => ({ account, stream, ...note });
 
   const unchanged = unchangedEntry(look, context);
-  if (unchanged) {
+  // The last backup may have seen a purge before its event was stored.
+  if (unchanged && (await pendingPurges(context, stream)).length === 0) {
     return { entry: unchanged, how: "unchanged", unexpected: notesOf(look, look.intact?.record).map(named), isHeld };
   }
 
@@ -141,9 +143,11 @@ async function readChanges(
   const history = last && (await judgeHistory(context, last, judged));
   if (last && !history) return undefined;
   if (history?.difference) await ifWritable(markDifference(context.repository, history.difference));
+  const hasDiverged = checked?.kind === "diverged";
+  const purges = last && history && (await checkPurges(context, { last, history, stored, hasDiverged }));
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
-  return { stored, how, checked, keys, history, merged };
+  return { stored, how, checked, keys, history, purges, merged };
 }
 
 interface StoredChanges {

@@ -1,4 +1,5 @@
 import type { RelightError } from "../../errors.ts";
+import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 
 export type AlarmKind =
   /** An account was not backed up in time: the backup failed, or there was none. */
@@ -48,17 +49,45 @@ export type AlarmKind =
   /** A stream vanished, was created anew, or lost messages that it had. */
   | "history";
 
+/** Tells alarms of one kind apart. */
+export type AlarmCode =
+  | LossKind
+  /** A loss of an unknown kind: a restore has opened it, or an older release has found it. */
+  | "loss"
+  /** A restore has left out the stream's history. */
+  | "tail"
+  /** An undo or merge was killed. */
+  | "unfinished"
+  /** A killed restore has left the stream blocked. */
+  | "blocked"
+  /** The server failed to load the stream. */
+  | "not-loaded"
+  | "damaged-replica"
+  /** A followed stream is behind, or its follower does not run. Its RPO is still met. */
+  | "not-followed"
+  | "no-follower"
+  /** The cluster has lost messages with a server's disk. */
+  | "lost-disk"
+  /** One stream's Raft group is in trouble. */
+  | "stream-group";
+
 export interface Alarm {
-  /** The same as long as it lasts. */
+  /** The same as long as it lasts. Do not parse it: see `code`. */
   readonly id: string;
   readonly kind: AlarmKind;
+  /** Not set if `kind` says it all. */
+  readonly code?: AlarmCode | undefined;
+  /** The shard of a `no-shard` alarm, such as "2/4", or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
+  readonly subject?: string | undefined;
+  /** Of a loss: when a backup or a restore detected it; RFC 3339. */
+  readonly detectedAt?: string | undefined;
   readonly account: string | null;
   /** Its name for people, if `account` is a key. */
   readonly accountName?: string | undefined;
   readonly stream: string | null;
   /** Of the cluster's alarms: the keys of the streams whose trouble it explains. They get no alarms of their own. */
   readonly streams?: readonly string[] | undefined;
-  /** What is wrong. Only the text of the kinds `cluster` and `damaged` changes while the alarm lasts. */
+  /** What is wrong. Only the text of the kinds `cluster`, `damaged` and `history` changes while the alarm lasts. */
   readonly text: string;
   /** Why, if that is known. `text` ends with it. */
   readonly cause?: string;
@@ -73,10 +102,10 @@ export interface Alarm {
 }
 
 /** Whether it is about a damaged replica. Unlike the cluster's other alarms, it follows from a report. Pure. */
-export const isOfReplica = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith("damaged-replica ");
+export const isOfReplica = ({ code }: Pick<Alarm, "code">): boolean => code === "damaged-replica";
 
 /** Whether only the agent can tell if the alarm still holds. Other readers take its last word. Pure. */
-export const isSeenByAgent = (alarm: Pick<Alarm, "id" | "kind">): boolean =>
+export const isSeenByAgent = (alarm: Pick<Alarm, "code" | "kind">): boolean =>
   (alarm.kind === "cluster" && !isOfReplica(alarm)) || alarm.kind === "unencrypted";
 
 /** Why some work failed, and what to do about it. */

@@ -4,18 +4,18 @@ import type { Repository } from "../../repository/repository.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
-import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { type LateShard, lateShards } from "../../repository/runs/late-shards.ts";
 import { listSiteRecords } from "../../repository/sites/site-records.ts";
 import { type SiteStanding, StandingReader } from "../../repository/sites/site-standing.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import type { LossRecord } from "../../repository/snapshots/loss-record.ts";
+import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { Lifecycle } from "../../repository/store/lifecycle.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Failure } from "./alarm.ts";
-import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { LifecycleReader } from "./lifecycle-reader.ts";
@@ -172,8 +172,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly streams: readonly StreamEntry[];
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
-  /** The open losses that earlier runs have found, as far as no alarm tells them. */
-  readonly earlierLosses?: readonly Finding[] | undefined;
+  /** The records of the open losses, by "ACCOUNT/STREAM". */
+  readonly losses?: ReadonlyMap<string, readonly LossRecord[]> | undefined;
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
   readonly restores: readonly RestoreRecord[];
   /** Merges that have begun and not ended, and that no process works on. */
@@ -246,10 +246,12 @@ export class FactReader {
   readonly #shards: ShardReader;
   readonly #standing: StandingReader;
   readonly #lifecycle: LifecycleReader;
+  readonly #losses: LossReader;
   #known = new Map<string, unknown>();
 
   constructor(repository: Repository) {
     this.#repository = repository;
+    this.#losses = new LossReader(repository);
     this.#standing = new StandingReader(repository);
     this.#lifecycle = new LifecycleReader(repository.store);
     this.#shards = new ShardReader(repository.store);
@@ -307,15 +309,9 @@ export class FactReader {
       id === undefined
         ? undefined
         : await once<SiteFacts | undefined>(`${id} ${backedUp}`, () => readSiteFacts(repository, id, backedUp));
-    const alarms = (newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "history");
-    const told = new Set([...alarms, ...snapshots.flatMap(lossesOf)].map((one) => `${one.account}/${one.stream}`));
-    const untold = unreleasedLosses(streams).filter((one) => isCovered(one) && !told.has(keyOf(one)));
-    const earlier = await earlierLosses(repository, untold, (name) =>
-      once(`losses ${name.name}`, () => readUndamaged(repository, name).then((one) => one && lossesOf(one))),
-    );
     this.#known = needed;
     return {
-      earlierLosses: earlier,
+      losses: await this.#losses.read(streams),
       streams,
       drills,
       newest,

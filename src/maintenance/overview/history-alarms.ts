@@ -5,14 +5,13 @@ import { historyCommand, tailText } from "../../repository/restores/restore-text
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { auditText, type LossRecord } from "../../repository/snapshots/loss-record.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
-import type { Alarm } from "./alarm.ts";
+import type { Alarm, AlarmCode, RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
-import { isUnfinished } from "./unfinished-alarms.ts";
 
 /** The losses of the streams that the agent backs up. Pure. */
 export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
@@ -51,45 +50,60 @@ function canRestoreTogether({ newest, site, withoutAgent }: RepositoryFacts, los
   return withoutAgent !== undefined && site !== undefined && new Set(losses.map(({ account }) => account)).size > 1;
 }
 
-/** The open losses, in the words of the runs that found them. Pure. */
+type LossAlarm = Alarm & { readonly code: AlarmCode; readonly detectedAt: string };
+
+/** The open losses, each with its alarm. Pure. */
 export function foundLosses(
   facts: RepositoryFacts,
   open: readonly UnreleasedLoss[],
 ): readonly (FoundLoss & { readonly alarm: Alarm })[] {
-  const raised = (facts.newest.alarms?.content.lasting ?? []).filter(
-    (alarm) => alarm.kind === "history" && !isUnfinished(alarm),
+  const raised = Map.groupBy(
+    (facts.newest.alarms?.content.lasting ?? []).filter(isOfLoss),
+    ({ account, stream }) => `${account}/${stream}`,
   );
-  const found = [...(facts.earlierLosses ?? []), ...facts.unexpected.filter(isLoss)].map(({ code, at, text, ...one }) =>
-    alarmOf(one, { code, at, text }),
-  );
-  const all = new Map([...raised, ...found].map((alarm) => [alarm.id, alarm]));
-  const byStream = Map.groupBy(all.values(), ({ account, stream }) => `${account}/${stream}`);
-  const alarms = open.flatMap((loss) => {
-    const { isGone, backups } = loss;
-    const known = (byStream.get(keyOf(loss)) ?? [])
-      .filter(({ id }) => !id.startsWith("tail ") && (isGone || !id.startsWith("vanished ")))
-      .sort((a, b) => (foundAt(a) < foundAt(b) ? -1 : 1));
-    // The run that found a loss is the first one after the backup before it.
-    const alarmFor = (time: string): Alarm | [] => {
-      const later = known.filter((one) => foundAt(one) >= time);
-      const tail = tailOf(loss.tails, time);
-      if (!tail) return later[0] ?? [];
-      // A run after the restore may have found that the tail is gone too.
-      const isLostAgain = time === backups[0] && later.find((one) => foundAt(one) > tail.at);
-      return isLostAgain || tailAlarm(tail);
-    };
-    const told = new Set(backups.toReversed().flatMap(alarmFor));
-    if (told.size > 0) return [...told];
-    const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
-    return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
+  return open.flatMap((loss) => {
+    const { account, stream } = loss;
+    const alarms = alarmsOfStream(loss, facts.losses?.get(keyOf(loss)) ?? [], raised.get(keyOf(loss)) ?? []);
+    return alarms.map((alarm) => ({ alarm, account, stream, code: alarm.code, at: alarm.detectedAt }));
   });
-  return alarms.map((alarm) => ({
-    alarm,
-    account: alarm.account ?? "",
-    stream: alarm.stream ?? "",
-    code: alarm.id.slice(0, alarm.id.indexOf(" ")),
-    at: foundAt(alarm),
-  }));
+}
+
+const isOfLoss = (alarm: RaisedAlarm): alarm is RaisedAlarm & LossAlarm =>
+  alarm.kind === "history" && alarm.detectedAt !== undefined && alarm.code !== "tail";
+
+/** `raised`: the agent's open alarms. They keep their ids if a concurrent run has recorded the same loss again. */
+function alarmsOfStream(
+  loss: UnreleasedLoss,
+  records: readonly LossRecord[],
+  raised: readonly LossAlarm[],
+): readonly LossAlarm[] {
+  const { isGone, backups } = loss;
+  const recorded = records.map((record) => ({ alarm: recordedAlarm(loss, record), backupAt: record.backupAt }));
+  const unrecorded = raised.filter(({ id }) => !recorded.some(({ alarm }) => alarm.id === id));
+  const candidates = [...recorded, ...unrecorded.map((alarm) => ({ alarm, backupAt: undefined }))]
+    .filter(({ alarm }) => isGone || alarm.code !== "vanished")
+    .sort((a, b) => a.alarm.detectedAt.localeCompare(b.alarm.detectedAt));
+  const alarmAfter = (backup: string): LossAlarm | [] => {
+    const later = candidates.flatMap(({ alarm, backupAt = backup }) =>
+      backupAt === backup && alarm.detectedAt >= backup ? alarm : [],
+    );
+    const tail = tailOf(loss.tails, backup);
+    if (!tail) return later[0] ?? [];
+    // A run after the restore may have found that the tail is gone too.
+    const lostAgain = backup === backups[0] && candidates.find(({ alarm }) => alarm.detectedAt > tail.at);
+    return lostAgain ? lostAgain.alarm : tailAlarm(tail);
+  };
+  const alarms = new Set(backups.toReversed().flatMap(alarmAfter));
+  if (alarms.size > 0) return [...alarms];
+  const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
+  return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
+}
+
+function recordedAlarm(loss: UnreleasedLoss, { kind, detectedAt, text, audit }: LossRecord): LossAlarm {
+  const alarm = alarmOf(loss, { code: kind, at: detectedAt, text });
+  if (!audit) return alarm;
+  const sequel = kind === "created-anew" ? ", and was created again" : "";
+  return { ...alarm, text: `${keyOf(loss)} ${auditText(audit)}${sequel}` };
 }
 
 const mqttRemark =
@@ -98,11 +112,11 @@ const mqttRemark =
 const orRelease = (command: string): string => `If the change was intended, end this alarm with \`${command}\`.`;
 
 const hintOf = (key: string): string =>
-  `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
+  `To restore them: \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
 
 const orGiveUp = (command: string): string => `If nobody needs the history, end this alarm with \`${command}\`.`;
 
-function tailAlarm(tail: RestoredTail): Alarm {
+function tailAlarm(tail: RestoredTail): LossAlarm {
   const { at, expiresAt } = tail;
   const key = keyOf(tail);
   const merge = commandText(historyCommand(key, tail));
@@ -123,16 +137,16 @@ function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): st
   return `${countText(streams, "stream")} ${what}. Bring them back, and keep their newer messages, with \`${command}\`. ${orRelease(release)}`;
 }
 
-const foundAt = ({ id }: Alarm): string => id.slice(id.lastIndexOf(" ") + 1);
-
 function alarmOf(
   { account, stream }: Pick<UnreleasedLoss, "account" | "stream">,
-  { code, at, text }: Readonly<Record<"code" | "at" | "text", string>>,
-): Alarm {
+  { code, at, text }: { readonly code: AlarmCode; readonly at: string; readonly text: string },
+): LossAlarm {
   const key = keyOf({ account, stream });
   return {
     id: `${code} ${key} ${at}`,
     kind: "history",
+    code,
+    detectedAt: at,
     account,
     stream,
     text: `${key}: ${text}`,

@@ -9,7 +9,7 @@ import { judgedFacts } from "./judged-facts.ts";
 import { overviewOf } from "./overview.ts";
 import { siteFactsOf } from "./site-facts.ts";
 
-function loss(key: string, code = "went-back", minute = 0): FoundLoss {
+function loss(key: string, code: FoundLoss["code"] = "went-back", minute = 0): FoundLoss {
   const [account = "", stream = ""] = key.split("/");
   return { account, stream, code, at: new Date(minute * 60_000).toISOString() };
 }

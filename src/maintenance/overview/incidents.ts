@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { AlarmCode } from "./alarm.ts";
 
 export interface FoundLoss extends Pick<Unexpected, "account" | "stream"> {
-  readonly code: string;
+  readonly code: AlarmCode;
   /** When a backup found it; RFC 3339. */
   readonly at: string;
 }

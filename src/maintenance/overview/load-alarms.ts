@@ -5,9 +5,7 @@ import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";
 
-const idPrefix = "failed-to-load ";
-
-export const isLoadAlarm = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith(idPrefix);
+export const isLoadAlarm = ({ code }: Pick<Alarm, "code">): boolean => code === "not-loaded";
 
 /** An alarm for each stream that failed to load. It does not wait for the RPO, because the stream is down. Pure. */
 export function loadAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly Alarm[] {
@@ -19,7 +17,16 @@ export function loadAlarms(facts: RepositoryFacts, { streams }: RepositoryOvervi
     if (!isNotLoaded || safeUntil === undefined || safeUntil > at) continue;
     const text = `${key} failed to load; its files are still on the server's disk`;
     const hint = loadFailureHint([{ account: splitIdentity(account).account, stream }]);
-    alarms.set(key, { id: idPrefix + key, kind: "stream-not-backed-up", account, stream, text, hint, until: null });
+    alarms.set(key, {
+      id: `failed-to-load ${key}`,
+      kind: "stream-not-backed-up",
+      code: "not-loaded",
+      account,
+      stream,
+      text,
+      hint,
+      until: null,
+    });
   }
   return [...alarms.values()];
 }

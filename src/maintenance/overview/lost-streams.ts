@@ -4,10 +4,9 @@ import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
-import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { shortNameList } from "../../text/text.ts";
-import { earlierLosses, lossesOf } from "./earlier-losses.ts";
 import { FactReader, type RepositoryFacts } from "./facts.ts";
 import { coveredLosses, foundLosses } from "./history-alarms.ts";
 import { belongsTo, type FoundLoss } from "./incidents.ts";
@@ -56,7 +55,7 @@ async function findLost(
   const open = unreleasedLosses(facts.streams, facts.restores);
   // An agent's incident has only the streams that it backs up.
   const told = facts.newest.targets ? coveredLosses(facts, overviewOf(facts, now)) : open;
-  const countOf = incident === true ? undefined : await lossesInIncident(repository, facts, told, incident);
+  const countOf = incident === true ? undefined : lossesInIncident(facts, told, incident);
   const lost = open.flatMap((loss) => {
     const count = countOf?.(keyOf(loss)) ?? loss.backups.length;
     const isMeant = count > 0 && (names.length === 0 || names.some((name) => isNamed(loss, name)));
@@ -69,15 +68,17 @@ async function findLost(
 }
 
 /** Returns a function that counts how many of a stream's open losses belong to the incident. */
-async function lossesInIncident(
-  repository: Repository,
+function lossesInIncident(
   facts: RepositoryFacts,
   open: readonly UnreleasedLoss[],
   incident: string,
-): Promise<(key: string) => number> {
+): (key: string) => number {
   // A vanished stream gets a later alarm when it is created again. It still belongs to the incident of the first one.
-  const first = await earlierLosses(repository, open, (name) =>
-    readUndamaged(repository, name).then((one) => one && lossesOf(one)),
+  const first = open.flatMap(({ account, stream, backups }) =>
+    backups.flatMap((backup) => {
+      const record = facts.losses?.get(keyOf({ account, stream }))?.find(({ backupAt }) => backupAt === backup);
+      return record ? { account, stream, code: record.kind, at: record.detectedAt } : [];
+    }),
   );
   const groups = [foundLosses(facts, open), first].map((losses: readonly FoundLoss[]) =>
     Map.groupBy(

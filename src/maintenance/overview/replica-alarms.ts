@@ -17,6 +17,7 @@ export function replicaAlarms(facts: Pick<RepositoryFacts, "newest">): readonly 
       {
         id: `damaged-replica ${key}`,
         kind: "cluster",
+        code: "damaged-replica",
         account,
         stream,
         streams: [key],

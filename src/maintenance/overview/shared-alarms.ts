@@ -70,6 +70,7 @@ export function sharedAlarms(
 const ofCommand = (late: LateShard): Alarm => ({
   id: `no-shard ${shardText(late.shard)}`,
   kind: "no-shard",
+  subject: shardText(late.shard),
   ...general,
   text: lateShardText(late),
   hint: `Read the log of its last run. Then repeat its backup, with ${Flag.shard} ${shardText(late.shard)}.`,
@@ -94,7 +95,7 @@ function ofShards(
     const since = lateSince(late) ?? overdueSince(shard.missedSince, limitMs);
     const wrong = late.length > 0 ? `${who} has not backed up ${lateText(late)}` : `${who} makes no backups`;
     const cause = failures?.repository ?? (isDown ? undefined : late.map(followed).find(Boolean)) ?? causeOf(shard);
-    return [[{ id, kind: "no-shard", since, ...general, ...causedBy(wrong, cause) }, late]];
+    return [[{ id, kind: "no-shard", subject: shardText(shard), since, ...general, ...causedBy(wrong, cause) }, late]];
   });
 }
 

@@ -70,7 +70,17 @@ export function followingAlarms(
     if ([key, `${account}/*`, "*/*"].some((about) => told.has(`${about} ${failure.text}`))) return [];
     const wrong = `the follower has stored nothing of ${key} since ${timeText(since)}`;
     const about = { account: account === "*" ? null : account, stream: stream === "*" ? null : stream };
-    return [{ id: `not-followed ${key}`, kind, ...about, since, until: null, ...causedBy(wrong, failure) }];
+    return [
+      {
+        id: `not-followed ${key}`,
+        kind,
+        code: "not-followed",
+        ...about,
+        since,
+        until: null,
+        ...causedBy(wrong, failure),
+      },
+    ];
   });
   const now = Date.parse(overview.at);
   const silent = currentNotes(facts).filter(({ at, isRenewed }) => isRenewed && now > Date.parse(at) + silentMs);
@@ -84,6 +94,7 @@ export function followingAlarms(
       return {
         id: `no-follower ${id}`,
         kind: "no-backup",
+        code: "no-follower",
         account: null,
         stream: null,
         since: at,

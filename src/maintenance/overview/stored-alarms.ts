@@ -2,6 +2,7 @@ import type { WithCure } from "../../hints/released-field.ts";
 import { fromCure, withCure } from "../../hints/released-field.ts";
 import type { Whereabouts } from "../../hints/suggested-commands.ts";
 import type { RaisedAlarm } from "./alarm.ts";
+import { withCodeFromId } from "./released-alarms.ts";
 
 /** The report of all open alarms. */
 export interface AlarmsReport<One = RaisedAlarm> {
@@ -20,7 +21,8 @@ export type StoredAlarms = AlarmsReport<WithCure<RaisedAlarm>>;
 
 export const storedAlarms = (report: AlarmsReport): StoredAlarms => mapAlarms(report, (alarm) => withCure(alarm));
 
-export const readStoredAlarms = (stored: StoredAlarms): AlarmsReport => mapAlarms(stored, (alarm) => fromCure(alarm));
+export const readStoredAlarms = (stored: StoredAlarms): AlarmsReport =>
+  mapAlarms(stored, (alarm) => withCodeFromId(fromCure(alarm)));
 
 function mapAlarms<From, To>(
   { lasting = [], ended = [], unsent, ...rest }: AlarmsReport<From>,

@@ -8,7 +8,7 @@ import type { RepositoryFacts } from "./facts.ts";
 
 type Named = Readonly<Record<"account" | "stream", string>>;
 
-export const isUnfinished = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith("unfinished ");
+export const isUnfinished = ({ code }: Pick<Alarm, "code">): boolean => code === "unfinished" || code === "blocked";
 
 /** An alarm for each stream that a killed restore has left blocked or missing. Pure. */
 export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
@@ -24,6 +24,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       return {
         ...about,
         id,
+        code: "blocked",
         text: `${key}: its clients wait, because a restore has not ended`,
         hint: finishHint(key),
       };
@@ -31,6 +32,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
     return {
       ...about,
       id,
+      code: "unfinished",
       since,
       text: `${key}: an undo or merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
       hint: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,

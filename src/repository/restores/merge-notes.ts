@@ -19,6 +19,7 @@ export interface NotedState {
   readonly until?: string | undefined;
   readonly seenUntil?: string | undefined;
   readonly continuesAfter?: number | undefined;
+  readonly survivors?: string | undefined;
 }
 
 /** A merge that has begun. Its stream may be blocked or deleted until it ends. */

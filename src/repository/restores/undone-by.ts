@@ -32,12 +32,15 @@ export async function undoneBy(repository: Repository, entry: StreamEntry, resto
   const last = await read(entry.record);
   if (last === undefined) return [];
   const undone: string[] = [];
-  for (const { takenAt, record: place } of [entry, ...backupsBeforeLosses(entry, last)]) {
+  for (const { takenAt, record: place, purge } of [
+    { ...entry, purge: undefined },
+    ...backupsBeforeLosses(entry, last),
+  ]) {
     const record = place === entry.record ? last : await read(place);
     if (record === undefined) continue;
     // Runs that find a stream unchanged give its record later times.
     const isAmong = (times: readonly string[]): boolean =>
-      times.some((time) => record.takenAt <= time && time <= takenAt);
+      times.some((time) => (record.takenAt <= time && time <= takenAt) || time === purge?.followedAt);
     const compared = restored.compared?.find(({ backups }) => isAmong(backups));
     const isBack = compared ? compared.missing === 0 : isAmong(restored.backups) || hasAllOf(record, restored);
     if (isBack) undone.push(takenAt, record.takenAt);

@@ -2,8 +2,10 @@ import { randomBytes } from "node:crypto";
 import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
 import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
+import { withLossRecords } from "../snapshots/record-losses.ts";
 import { isInShard, randomPart, realShard, type Shard } from "../snapshots/shard.ts";
 import { hasOpenLoss, packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
 import type { StreamRecord } from "../snapshots/stream-record.ts";
@@ -177,8 +179,11 @@ export class Run implements AsyncDisposable {
     return this.#checkpoints.kept;
   }
 
-  /** Publishes a snapshot with the current time. Throws the errors of `publish`. */
-  async commit(content: Omit<Snapshot, "id" | "started" | "finished" | "addedBytes">): Promise<Snapshot> {
+  /** Publishes a snapshot with the current time. `events`: evidence for its losses. Throws the errors of `publish`. */
+  async commit(
+    content: Omit<Snapshot, "id" | "started" | "finished" | "addedBytes">,
+    events: readonly AuditEvent[] = [],
+  ): Promise<Snapshot> {
     await this.#finishPacks();
     const storeTime = await this.#repository.store.now();
     const now =
@@ -188,6 +193,7 @@ export class Run implements AsyncDisposable {
     const finished = new Date(newestTime([now.toISOString(), ...looked]));
     return await this.publish({
       ...content,
+      streams: withLossRecords({ ...content, finished: finished.toISOString() }, this.known, events),
       ...(this.shard && { shard: this.shard }),
       id: snapshotId(finished, randomPart(this.shard)),
       started: this.started.toISOString(),

@@ -1,4 +1,5 @@
 import type { PiecePlace } from "../packs/pack-writer.ts";
+import { type AuditEvidence, type LossKind, type LossRecord, lossKinds } from "./loss-record.ts";
 import { randomPart, type Shard, shardOfId } from "./shard.ts";
 
 /** One stream in a snapshot. */
@@ -18,6 +19,10 @@ export interface StreamEntry {
   readonly isRestart?: true | undefined;
   /** The `takenAt` of the last backup before each loss that is neither undone nor released. `forget` keeps their snapshots. */
   readonly beforeLosses?: readonly string[] | undefined;
+  /** What is known about those losses, and about its vanishing, oldest first. Read them with `LossReader`. */
+  readonly losses?: readonly LossRecord[] | undefined;
+  /** The `receivedAt` of the last audit event that a backup has checked. */
+  readonly auditedUntil?: string | undefined;
   /** Undefined for imported backups, and for those of versions that did not compare. */
   readonly compared?: Compared | undefined;
   /** A restore saved this state before it changed the stream. The next backup continues it, but it is never `latest`. */
@@ -34,27 +39,22 @@ export interface Compared {
   readonly next: number;
 }
 
-const losses = ["vanished", "created-anew", "went-back", "messages-lost"] as const;
-
 /** Something that a run did not expect: see `relight backup`. */
 export interface Unexpected {
   readonly account: string;
   readonly stream: string;
-  readonly code:
-    | (typeof losses)[number]
-    | "consumers-missing"
-    | "consumer-ahead"
-    | "differed"
-    | "incomplete"
-    | "failed"
-    | "restarted";
+  readonly code: LossKind | "consumers-missing" | "consumer-ahead" | "differed" | "incomplete" | "failed" | "restarted";
   readonly text: string;
   /** With the code `failed`: the server failed to load the stream, and still has its files. */
   readonly isNotLoaded?: true | undefined;
+  /** For a purge that only its audit event shows: the time of the last backup before it, and the request. */
+  readonly backupAt?: string | undefined;
+  readonly audit?: AuditEvidence | undefined;
 }
 
 /** Whether the server has lost data that the previous backup contains. */
-export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean => losses.some((loss) => loss === code);
+export const isLoss = <Note extends Pick<Unexpected, "code">>(note: Note): note is Note & { readonly code: LossKind } =>
+  lossKinds.some((kind) => kind === note.code);
 
 /** Whether the run could not list an account, and backed up only its known streams. */
 export const isUnlisted = ({ code, stream }: Pick<Unexpected, "code" | "stream">): boolean =>
@@ -109,6 +109,8 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   readonly safety?: readonly number[] | undefined;
   /** The same for `isRestart`. */
   readonly restarted?: readonly number[] | undefined;
+  /** By "ACCOUNT/STREAM". An older release may copy this field unread while it leaves out streams, so indexes would shift. */
+  readonly lossRecords?: Readonly<Record<string, Pick<StreamEntry, "losses" | "auditedUntil">>> | undefined;
 }
 
 type StoredEntry = readonly [
@@ -130,6 +132,9 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
   const at = (pack: string): number => index.get(pack) as number;
   const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
   const restarted = streams.flatMap(({ isRestart, vanishedAt }, index) => (isRestart && vanishedAt ? [index] : []));
+  const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil }) =>
+    losses || auditedUntil ? [[`${account}/${stream}`, { losses, auditedUntil }] as const] : [],
+  );
   const stored: StoredSnapshot = {
     format: "relight-snapshot",
     formatVersion: 1,
@@ -138,6 +143,7 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
     safety: safety.length > 0 ? safety : undefined,
     restarted: restarted.length > 0 ? restarted : undefined,
+    lossRecords: lossRecords.length > 0 ? Object.fromEntries(lossRecords) : undefined,
     streams: streams.map((one) => [
       one.account,
       one.stream,
@@ -161,7 +167,17 @@ const stumblingBlock = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0
 
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
-  const { format: _format, formatVersion: _version, packs, streams, compared, safety, restarted, ...rest } = ofShard;
+  const {
+    format: _format,
+    formatVersion: _version,
+    packs,
+    streams,
+    compared,
+    safety,
+    restarted,
+    lossRecords,
+    ...rest
+  } = ofShard;
   const saved = new Set(safety ?? savedByOlderRelease(ofShard));
   const shard = shardOfId(id);
   const name = (at: number): string => packs[at] as string;
@@ -189,6 +205,7 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
         beforeLosses: before.length > 0 ? before : undefined,
         ...comparedOf(index),
         ...(saved.has(index) && { isSafety: true as const }),
+        ...lossRecords?.[`${account}/${stream}`],
         ...(restarted?.includes(index) && { isRestart: true as const }),
       }),
     ),

@@ -241,6 +241,18 @@ export interface EarlierStream {
         readonly moments?: readonly string[] | undefined;
       }
     | undefined;
+  /**
+   * Set if only audit events show the loss. `at`: the times of the first and the last purge, by the server's clock.
+   * `survivors`: the sequences that a queue still had afterwards, as `SequenceRanges.toBytes` in base64. `followedAt`:
+   * the time of a later state before the purge that only the log has. A restore of that state also ends the loss.
+   */
+  readonly purge?:
+    | {
+        readonly at: readonly string[];
+        readonly survivors?: string | undefined;
+        readonly followedAt?: string | undefined;
+      }
+    | undefined;
   /** A restart has emptied this stream in memory. Only the newest of such records is kept. */
   readonly isRestart?: true | undefined;
 }

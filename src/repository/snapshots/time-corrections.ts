@@ -79,6 +79,15 @@ export class TimeCorrections {
       takenAt: correct(entry.takenAt),
       vanishedAt: entry.vanishedAt && correct(entry.vanishedAt),
       beforeLosses: entry.beforeLosses?.map(correct),
+      ...(entry.auditedUntil && { auditedUntil: correct(entry.auditedUntil) }),
+      ...(entry.losses && {
+        losses: entry.losses.map((loss) => ({
+          ...loss,
+          backupAt: correct(loss.backupAt),
+          seenAt: correct(loss.seenAt),
+          detectedAt: correct(loss.detectedAt),
+        })),
+      }),
       ...(entry.compared && {
         compared: {
           ...entry.compared,

@@ -5,6 +5,7 @@ import type { StreamLocation } from "../../hints/load-failure-hint.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
+import { type AuditEvidence, auditText } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -36,6 +37,10 @@ export interface Accident {
   readonly isUnclear?: true | undefined;
   /** The stream's server may have restarted, and no health check has confirmed that the stream was deleted. */
   readonly mayHaveFailedToLoad?: true | undefined;
+  /** The request that caused it, if the agent or a follower has recorded its audit event. */
+  readonly audit?: AuditEvidence | undefined;
+  /** The stream is in memory, and a server restart has emptied it. That raises no alarm. */
+  readonly isRestart?: true | undefined;
   /** With `failed-to-load`: the server that has the files. */
   readonly server?: string | undefined;
 }
@@ -127,12 +132,16 @@ export function accidentText({
   isPartlyRestored,
   isUnclear,
   mayHaveFailedToLoad,
+  audit,
+  isRestart,
 }: Accident): string {
   const ofBackup = `its backup of ${timeText(backup)}`;
   if (kind === "unfinished") return `${stream} ${happened[kind]}`;
   if (kind === "failed-to-load") return `${stream} ${happened[kind]}; its files are still on the server's disk`;
   if (mayHaveFailedToLoad) return `${stream} disappeared after ${ofBackup}. ${loadFailureWarning}`;
   if (isPartlyRestored) return `${stream} was restored with only a part of ${ofBackup}`;
+  if (audit) return `${stream} ${auditText(audit)}. Its last backup before that is from ${timeText(backup)}`;
+  if (isRestart) return `${stream} is in memory, and a server restart emptied it after ${ofBackup}`;
   if (lowered) return `${stream} lost messages to a lower ${nameList(lowered)} after ${ofBackup}`;
   if (isUnclear) return `${stream} lacks messages of ${ofBackup}, which workers may have finished`;
   if (deleted)

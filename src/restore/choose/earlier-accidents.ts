@@ -1,12 +1,17 @@
 import { isDeepStrictEqual } from "node:util";
-import { compareStates } from "../../backup/loss/compare-states.ts";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { backupsBeforeLosses } from "../../repository/snapshots/stream-record.ts";
+import {
+  backupsBeforeLosses,
+  type EarlierStream,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams } from "../../source/choose-state.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
+import { type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";
 import { laterIn } from "./loss-between.ts";
 import type { Search } from "./search.ts";
@@ -14,44 +19,78 @@ import type { Search } from "./search.ts";
 /** The result of `followedBeforeLosses`. */
 export type Followed = ReadonlyMap<string, StreamEntry>;
 
-/** The losses that backups have found. */
+/** The open losses that backups have recorded, newest first. */
 export async function reportedAccidents(
   search: Search,
   last: StreamEntry,
   followed?: Followed,
 ): Promise<FoundAccident[]> {
   if (!last.beforeLosses?.length) return [];
-  const end = (followed ?? (await followedBeforeLosses(search.repository, [last]))).get(keyOf(last));
-  const record = await search.repository.readRecord(last.record);
-  const { before, created, segments } = record;
-  const entries = (await earlierStreams(search.repository, last)).toReversed();
+  const { repository } = search;
+  const end = (followed ?? (await followedBeforeLosses(repository, [last]))).get(keyOf(last));
+  const record = await repository.readRecord(last.record);
+  const entries = (await earlierStreams(repository, last)).toReversed();
   const beforeLosses = openLosses(last, search.since(last)).filter((time) => last.beforeLosses?.includes(time));
-  const open = backupsBeforeLosses({ beforeLosses }, { before }).map(({ record }) => record);
-  const found: FoundAccident[] = [];
-  let laterCreated = created;
-  for (const [at, entry] of entries.entries()) {
-    const known = await search.repository.readRecord(entry.record);
-    const hasDiverged = !before[at]?.isContinued;
-    const isOther = hasDiverged && known.created !== laterCreated;
-    // A backup has found this loss. If the stream went on, it was one of messages.
-    const kind = compareStates({}, { isOther, hasDiverged }) ?? "messages-lost";
-    const isOpen = open.some((place) => isDeepStrictEqual(place, entry.record));
-    if (isOpen) {
-      // Many small deletions end no chain, but add up to a loss between two backups.
-      const span = { entry, record: known, later: laterIn(record), segments };
-      const small = kind === "messages-lost" && at === 0 ? await search.log.statesBefore(span) : [];
-      const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
-      const states = [entry, ...small.filter((one) => one.takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
-      const deletion = before[at]?.deletion;
-      const during = [
-        ...(deletion?.during ? await backupsBetween(search.repository, entry, deletion.during) : []),
-        ...(await followedAround(search.repository, entry, deletion?.moments)),
-      ];
-      const sources = states.map((one) => ({ entry: one }));
-      const all = during.length > 0 ? inTimeOrder([...sources, ...during]) : sources;
-      found.push(withDeletion(accident(kind, states.at(-1) ?? entry, all), deletion));
-    }
-    laterCreated = known.created;
+  const open = backupsBeforeLosses({ beforeLosses }, record);
+  const accidents: FoundAccident[] = [];
+  for (const [index, entry] of entries.entries()) {
+    const pin = open.find((candidate) => isDeepStrictEqual(candidate.record, entry.record));
+    if (!pin) continue;
+    const loss = last.losses?.findLast(({ backupAt }) => backupAt === pin.takenAt);
+    const isPurge = pin.purge !== undefined && pin.isContinued;
+    const kind = isPurge ? "messages-lost" : await kindOfPin(search, pin, entries[index - 1] ?? last);
+    const { states, newest } = isPurge
+      ? await statesBeforePurge(search, { pinned: entry, purge: pin.purge, seenAt: loss?.seenAt })
+      : await statesBeforeLoss(search, {
+          entry,
+          pin,
+          end,
+          later: kind === "messages-lost" && index === 0 ? record : undefined,
+        });
+    accidents.push({
+      ...withDeletion(accident(kind, newest, states), pin.deletion),
+      ...(loss?.audit && { audit: loss.audit }),
+    });
   }
-  return found;
+  return accidents;
+}
+
+/**
+ * What an undo has to deal with. The loss record may say less: a restore can open a loss, and can replace a stream that
+ * was only purged. `next`: the next state that is kept.
+ */
+async function kindOfPin({ repository }: Search, pin: EarlierStream, next: StreamEntry): Promise<LossKind> {
+  if (pin.isContinued) return "messages-lost";
+  const [before, after] = await Promise.all([repository.readRecord(pin.record), repository.readRecord(next.record)]);
+  return before.created === after.created ? "went-back" : "created-anew";
+}
+
+interface PinnedState {
+  readonly entry: StreamEntry;
+  readonly pin: EarlierStream;
+  /** The last followed state before the stream's newest loss. */
+  readonly end: StreamEntry | undefined;
+  /** Set if this is the newest loss, and one of messages: the last backup. */
+  readonly later: StreamRecord | undefined;
+}
+
+/** The pinned backup, and the other states that have messages which the loss took. Oldest first. */
+async function statesBeforeLoss(search: Search, { entry, pin, end, later }: PinnedState): Promise<StatesBeforeLoss> {
+  const { repository } = search;
+  // Many small deletions end no chain, but add up to a loss between two backups.
+  const span = later && {
+    entry,
+    record: await repository.readRecord(entry.record),
+    later: laterIn(later),
+    segments: later.segments,
+  };
+  const small = span ? await search.log.statesBefore(span) : [];
+  const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
+  const entries = [entry, ...small.filter(({ takenAt }) => takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
+  const states = entries.map((stateEntry) => ({ entry: stateEntry }));
+  const during = [
+    ...(pin.deletion?.during ? await backupsBetween(repository, entry, pin.deletion.during) : []),
+    ...(await followedAround(repository, entry, pin.deletion?.moments)),
+  ];
+  return { states: during.length > 0 ? inTimeOrder([...states, ...during]) : states, newest: entries.at(-1) ?? entry };
 }

@@ -204,11 +204,12 @@ const united = (some: readonly StreamEntry[], more: readonly StreamEntry[]): Str
     a.takenAt < b.takenAt ? -1 : 1,
   );
 
-const noteOfState = ({ entry, next, until, seenUntil, continuesAfter }: StreamState): NotedState => ({
+const noteOfState = ({ entry, next, until, seenUntil, continuesAfter, survivors }: StreamState): NotedState => ({
   seenUntil,
   entry,
   next,
   continuesAfter,
+  survivors,
   until: until?.toISOString(),
 });
 

@@ -6,6 +6,7 @@ import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -18,7 +19,6 @@ import { lossBetween } from "../choose/loss-between.ts";
 import { notedOfLoss } from "../choose/restored-parts.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { RestoreLog } from "../job/restore-log.ts";
-import { LossTimes } from "./loss-times.ts";
 
 /** What the repository had when a job began. */
 export type KnownBackups =
@@ -30,7 +30,7 @@ interface ReadBackups {
   readonly account: string;
   readonly entries: ReadonlyMap<string, StreamEntry>;
   readonly accidents: Accidents;
-  readonly times: LossTimes;
+  readonly losses: LossReader;
 }
 
 /** The calls of one recovery share a log, and so read the repository once. */
@@ -52,7 +52,7 @@ export async function readKnownBackups(
       newestEntries(repository),
       Accidents.open(repository, session),
     ]);
-    return { repository, account, entries, accidents, times: new LossTimes(repository) };
+    return { repository, account, entries, accidents, losses: new LossReader(repository) };
   };
   const known = alreadyRead.get(log) ?? (await read().catch(ignoring()));
   if (known) alreadyRead.set(log, known);
@@ -97,7 +97,7 @@ export async function findLosses(known: KnownBackups, search: LossSearch): Promi
     const seen =
       backup === last.takenAt || !read
         ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
-        : await read.times.around(last, states[0]?.entry.takenAt ?? backup);
+        : await read.losses.timesAround(last, states[0]?.entry.takenAt ?? backup);
     const { lostBy, earlierTail } = notedOfLoss(read?.accidents.restoresOf(last) ?? [], { states });
     // Without a later backup, this one has the tail too if that is lost again.
     const isLostAgain = backup === last.takenAt && !before;

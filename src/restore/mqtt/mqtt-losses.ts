@@ -2,12 +2,12 @@ import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { Accidents } from "../choose/find-accidents.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import { LossTimes } from "../losses/loss-times.ts";
 
 /** The last loss of one of MQTT's streams. Times are RFC 3339. */
 export interface MqttLoss {
@@ -26,14 +26,14 @@ export async function findMqttLosses({ log, session }: RestoreJob): Promise<read
   if (!repository) return [];
   const { streams: found } = await (await Accidents.open(repository, session)).all(isMqttStream);
   const entries = await newestEntries(repository);
-  const times = new LossTimes(repository);
+  const losses = new LossReader(repository);
   const lastOnes = found.filter(({ stream }, at) => stream !== found[at - 1]?.stream);
   return await Array.fromAsync(lastOnes, async ({ account, stream, kind, backup, states }) => {
     const last = entries.get(keyOf({ account, stream })) as StreamEntry;
     const seen =
       backup >= last.takenAt
         ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
-        : await times.around(last, states[0]?.entry.takenAt ?? backup);
+        : await losses.timesAround(last, states[0]?.entry.takenAt ?? backup);
     // That run may have seen other streams a moment earlier, and those are not from before the loss either.
     const run = seen.seenAt === undefined ? undefined : await snapshotFrom(repository, last, seen.seenAt);
     const [notBefore, seenAt] = [newestTime([backup, seen.notBefore]), run?.snapshot?.started ?? seen.seenAt];

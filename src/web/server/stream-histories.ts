@@ -3,9 +3,10 @@ import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isUnreadable, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf } from "../../repository/snapshots/record-index.ts";
+import { detectedLosses } from "../../repository/snapshots/record-losses.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import { shardKey } from "../../repository/snapshots/shard-cover.ts";
-import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -118,11 +119,10 @@ export class StreamHistories {
       known.bytes = null;
       known.points.push({ at: takenAt, snapshot: id, messages, lastSequence });
     }
-    const entries = new Map(unexpected.some(isLoss) ? streams.map((entry) => [keyOf(entry), entry]) : []);
-    for (const one of unexpected) {
-      const entry = isLoss(one) ? entries.get(keyOf(one)) : undefined;
-      const before = one.code === "vanished" ? entry?.takenAt : entry?.beforeLosses?.[0];
-      this.#unexpected.push({ ...one, at: finished, before });
+    const losses = detectedLosses({ finished, streams, unexpected });
+    for (const note of unexpected) {
+      const before = losses.get(keyOf(note))?.find(({ kind }) => kind === note.code)?.backupAt;
+      this.#unexpected.push({ ...note, at: finished, before });
     }
     this.since ||= finished;
     this.#read.set(id, Date.parse(finished));

@@ -90,9 +90,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     alarms.filter(({ kind }) => kind === "history"),
     ({ account, stream }) => `${account}/${stream}`,
   );
-  const onlyTails = new Set(
-    [...losses].flatMap(([key, own]) => (own.every(({ id }) => id.startsWith("tail ")) ? key : [])),
-  );
+  const onlyTails = new Set([...losses].flatMap(([key, own]) => (own.every(({ code }) => code === "tail") ? key : [])));
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
   const failedAt = failureTimes(facts);
@@ -200,8 +198,6 @@ const hasUnlistedAccount = ({ unexpected, streams }: RepositoryFacts): boolean =
     .filter(isUnlisted)
     .some(({ account, at }) => !streams.some((entry) => entry.account === account && entry.takenAt > at));
 
-const ofStreamInCluster = "cluster stream ";
-
 /** The worst fault of each stream. */
 function faultsOf(
   alarms: readonly Omit<RaisedAlarm, "hint">[],
@@ -212,10 +208,10 @@ function faultsOf(
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const faults = new Map<string, AlarmKind>();
   const note = (key: string, kind: AlarmKind): void => void (faults.has(key) || faults.set(key, kind));
-  for (const { id, kind, account, stream, streams = [] } of alarms) {
-    for (const key of streams) note(key, id.startsWith("cluster disk ") ? "history" : kind);
+  for (const { kind, code, subject = "", account, stream, streams = [] } of alarms) {
+    for (const key of streams) note(key, code === "lost-disk" ? "history" : kind);
     if (account !== null && stream !== null) note(keyOf({ account, stream }), kind);
-    else if (id.startsWith(ofStreamInCluster)) note(id.slice(ofStreamInCluster.length), kind);
+    else if (code === "stream-group") note(subject, kind);
     else if (kind === "no-access") for (const one of byAccount.get(account) ?? []) note(keyOf(one), kind);
     else if (kind === "no-backup") {
       for (const one of byAccount.get(account) ?? []) {

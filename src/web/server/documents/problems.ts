@@ -59,10 +59,10 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
 /** A longer name would fill a phone's screen. The details have it. */
 const longestName = 32;
 
-type Named = Pick<AlarmRow, "id" | "kind" | "account" | "accountName" | "stream">;
+type Named = Pick<AlarmRow, "kind" | "code" | "subject" | "account" | "accountName" | "stream">;
 
 const streamOf = ({ account, stream }: Named): string => `${account}/${stream}`;
-const isGone = ({ id }: Named): boolean => id.startsWith("vanished ");
+const isGone = ({ code }: Named): boolean => code === "vanished";
 
 /** One short sentence about the first alarm and the others of its kind. It has no text of an error. Pure. */
 export function titleOf(worst: Named, alarms: readonly Named[]): string {
@@ -70,16 +70,17 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   const count = new Set(same.map(streamOf)).size;
   const name = worst.stream ?? "";
   const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
-  if (same.every(({ id }) => /^unfinished .* blocked$/s.test(id))) return `A restore of ${who} has not ended.`;
-  if (same.every(({ id }) => id.startsWith("unfinished "))) return `An undo or merge of ${who} has not ended.`;
+  if (same.every(({ code }) => code === "blocked")) return `A restore of ${who} has not ended.`;
+  if (same.every(({ code }) => code === "unfinished" || code === "blocked"))
+    return `An undo or merge of ${who} has not ended.`;
   // The deletion of a stream matters more than its earlier losses.
   if (new Set(same.filter(isGone).map(streamOf)).size === count) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
-  if (same.every(({ id }) => id.startsWith("tail "))) return `The history of ${who} is not restored yet.`;
-  if (same.every(({ id }) => id.startsWith("damaged-replica "))) return `A replica of ${who} is damaged.`;
-  if (worst.id.startsWith("cluster disk ")) return "The cluster has lost messages.";
+  if (same.every(({ code }) => code === "tail")) return `The history of ${who} is not restored yet.`;
+  if (same.every(({ code }) => code === "damaged-replica")) return `A replica of ${who} is damaged.`;
+  if (worst.code === "lost-disk") return "The cluster has lost messages.";
   if (worst.kind === "failed-drill" && worst.stream === null) return "The site did not come back in a drill.";
   if (worst.kind === "no-shard") {
-    const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.id.split(" ")[1]} is`;
+    const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.subject} is`;
     return `${shards} not backing up.`;
   }
   if (worst.kind === "no-access" && same.every(({ account }) => account !== null)) {
@@ -133,7 +134,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   return {
     id,
     incident,
-    ...(group.every((one) => one.id.startsWith("tail ")) && { isTail: true }),
+    ...(group.every(({ code }) => code === "tail") && { isTail: true }),
     state,
     kind,
     cause,

@@ -1,0 +1,57 @@
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+
+/** The two counters of a stream at one point in time. */
+export interface Counts {
+  readonly messages: number;
+  readonly lastSequence: number;
+}
+
+/**
+ * An event is stored within seconds, so a backup this much later has seen it. The bound matters if an older release has
+ * dropped `auditedUntil`.
+ */
+const maxEventDelayMs = 15 * 60_000;
+
+/** The purges among a stream's events that its last backup has not checked, oldest first. Pure. */
+export function uncheckedPurges(
+  { takenAt, auditedUntil = "" }: Pick<StreamEntry, "takenAt" | "auditedUntil">,
+  events: readonly AuditEvent[],
+): readonly AuditEvent[] {
+  const isUnchecked = ({ kind, receivedAt }: AuditEvent): boolean =>
+    kind === "purge" && receivedAt > auditedUntil && Date.parse(receivedAt) > Date.parse(takenAt) - maxEventDelayMs;
+  return events.filter(isUnchecked).sort((a, b) => a.at.localeCompare(b.at));
+}
+
+/**
+ * Whether the operator has already restored the stream because of this purge. A restore that ends an earlier loss was
+ * about that one. Pure.
+ */
+export function isHandledByRestore(
+  { receivedAt }: AuditEvent,
+  { beforeLosses = [] }: Pick<StreamEntry, "beforeLosses">,
+  restores: readonly RestoreRecord[],
+): boolean {
+  return restores.some(({ at, action, returned, undoes, isElsewhere }) => {
+    if (at <= receivedAt || isElsewhere) return false;
+    if (action === "create" || action === "replace") return true;
+    return returned > 0 && !undoes.some((time) => beforeLosses.includes(time));
+  });
+}
+
+/**
+ * The purges that fit the stream's counters: together they cannot have removed more than left the stream between the
+ * two states. An event that fails this check is forged, is about another stream, or lies before `before`. Pure.
+ */
+export function confirmedPurges(purges: readonly AuditEvent[], before: Counts, after: Counts): readonly AuditEvent[] {
+  let unexplained = before.messages + (after.lastSequence - before.lastSequence) - after.messages;
+  const confirmed: AuditEvent[] = [];
+  for (const purge of purges) {
+    const { messages = 0 } = purge;
+    if (messages === 0 || messages > unexplained) continue;
+    unexplained -= messages;
+    confirmed.push(purge);
+  }
+  return confirmed;
+}

@@ -1,0 +1,52 @@
+import { countText, groupDigits } from "../../text/text.ts";
+import { visibleText } from "../../text/visible-text.ts";
+import type { AuditEvent } from "./audit-event.ts";
+
+/** The stored words for a loss. `went-back`: the same stream does not continue what it had. */
+export const lossKinds = ["vanished", "created-anew", "went-back", "messages-lost"] as const;
+export type LossKind = (typeof lossKinds)[number];
+
+/** What a backup run found out about one open loss. Times are RFC 3339, by the store's clock. */
+export interface LossRecord {
+  /** The last backup before the loss, as `beforeLosses` names it. */
+  readonly backupAt: string;
+  /** When the run saw the stream with the loss. */
+  readonly seenAt: string;
+  /** When that run ended. The ids of the alarm and of its incident derive from this time and from `kind`. */
+  readonly detectedAt: string;
+  readonly kind: LossKind;
+  /** The run's evidence, as a clause that starts with "it" or "the stream". */
+  readonly text: string;
+  readonly audit?: AuditEvidence | undefined;
+}
+
+/** The request that caused a loss. Of several purges it describes the first, and `messages` is their total. */
+export interface AuditEvidence extends Pick<AuditEvent, "kind" | "at" | "messages" | "client"> {
+  /** Set if there was more than one request. */
+  readonly requests?: number | undefined;
+}
+
+/** `events`: of one kind, oldest first. */
+export function summarizeEvents(events: readonly [AuditEvent, ...AuditEvent[]]): AuditEvidence {
+  const [{ kind, at, client }] = events;
+  if (kind === "delete") return { kind, at, client };
+  const messages = events.reduce((sum, event) => sum + (event.messages ?? 0), 0);
+  return { kind, at, client, messages, ...(events.length > 1 && { requests: events.length }) };
+}
+
+/** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
+export function auditText({ kind, at, client, messages = 0, requests }: AuditEvidence): string {
+  const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
+  if (kind === "delete") return `was deleted ${request}`;
+  const repeats = requests === undefined ? "" : `${groupDigits(requests)} times, first `;
+  return `was purged ${repeats}${request}: ${countText(messages, "message")} removed`;
+}
+
+function clientText({ user, name, host }: AuditEvent["client"]): string {
+  if (user) return ` by user ${quoted(user)}`;
+  if (name) return ` by client ${quoted(name)}`;
+  return host ? ` from ${quoted(host)}` : "";
+}
+
+/** A client chooses its own name. Without backticks and plain quotes, it cannot pose as a command or end the quotation. */
+const quoted = (text: string): string => `"${visibleText(text).replace(/["`]/g, "'")}"`;
