@@ -25,6 +25,7 @@ import type { JobContext, JobName } from "./job-context.ts";
 import { isLeafOutage } from "./leaf-outages.ts";
 import { targetsOf } from "./named-targets.ts";
 import { request } from "./notifications/request.ts";
+import type { PurgeWatch } from "./purge-watch.ts";
 import { sourceOf } from "./site-round.ts";
 import type { SiteWatch } from "./site-watch.ts";
 
@@ -36,6 +37,7 @@ type BeginJob = (job: JobName, work: () => Promise<boolean>) => void;
 
 interface BackupsOptions {
   readonly following?: Following;
+  readonly purges?: PurgeWatch | undefined;
   readonly site?: SiteWatch | undefined;
   /** Whether this agent does the work for the whole repository. Default: always. */
   readonly isLeading?: () => boolean;
@@ -46,6 +48,7 @@ export class Backups {
   readonly #context: JobContext;
   readonly #begin: BeginJob;
   readonly #following: Following | undefined;
+  readonly #purges: PurgeWatch | undefined;
   readonly #site: SiteWatch | undefined;
   readonly #isLeading: () => boolean;
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
@@ -62,8 +65,9 @@ export class Backups {
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(context: JobContext, begin: BeginJob, { following, site, isLeading }: BackupsOptions = {}) {
+  constructor(context: JobContext, begin: BeginJob, { following, purges, site, isLeading }: BackupsOptions = {}) {
     this.#following = following;
+    this.#purges = purges;
     this.#site = site;
     this.#isLeading = isLeading ?? (() => true);
     this.#context = context;
@@ -74,13 +78,18 @@ export class Backups {
     return [...this.#troubled.values()].some(({ isSaid }) => isSaid);
   }
 
+  /** Whether the last backup found the account's cluster in trouble. */
+  isTroubled(account: string): boolean {
+    return [...this.#troubled.keys()].some(({ name }) => name === account);
+  }
+
   /** Backs up these accounts, and those that are new. Returns whether all went well. Throws what `backUpRound` throws. */
   run(due: readonly AgentAccount[]): Promise<boolean> {
     return this.#beside(undefined, (beside) => this.#run(due, beside));
   }
 
-  /** Backs up streams that a follower waits for, whatever else is running. Throws what a backup throws. */
-  async runSome(streams: readonly string[], beside: Beside): Promise<void> {
+  /** Backs up streams that were purged or that a follower waits for, whatever else is running. Throws what a backup throws. */
+  async runSome(streams: readonly string[], beside: Pick<Beside, "signal">): Promise<void> {
     const { repository, settings, view, tool, clock } = this.#context;
     const since = clock.monotonic();
     await repository.checkPlace();
@@ -150,6 +159,7 @@ export class Backups {
       beside,
       onKept: this.#sayKept,
       onListed: async (listed, confirmed) => {
+        this.#purges?.subscribe();
         await this.#following?.prepare(confirmed);
         if (!this.#isLeading()) return;
         const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
@@ -207,6 +217,7 @@ export class Backups {
     const { snapshot, results, failedAccounts, clockWarning, archiveWarning, postponed } = backup;
     const { report, view } = this.#context;
     view.learn(snapshot);
+    this.#purges?.learn(backup, since);
     await this.#following?.learn(backup, since);
     if (clockWarning !== undefined && !this.#isClockWrong) report("trouble", clockWarning);
     this.#isClockWrong = clockWarning !== undefined;

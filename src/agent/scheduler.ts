@@ -10,6 +10,7 @@ import { type DueAccount, dueWork, nextBackup, partOfShard } from "./due-work.ts
 import { Following } from "./following.ts";
 import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
+import { PurgeWatch } from "./purge-watch.ts";
 import { RepositoryWork } from "./repository-work.ts";
 import { ShardPost } from "./shard-post.ts";
 import { drillWholeSite, isSiteDrillDue } from "./site-drills.ts";
@@ -25,6 +26,8 @@ export class Scheduler implements AgentWork {
   readonly #jobs: Jobs;
   readonly #backups: Backups;
   readonly #following: Following;
+  /** Undefined with `audit events: false`. */
+  readonly #purges: PurgeWatch | undefined;
   /** Undefined without a user of the system account. */
   readonly #site: SiteWatch | undefined;
   /** Undefined without shards. */
@@ -43,12 +46,17 @@ export class Scheduler implements AgentWork {
     this.#jobs = new Jobs(context);
     this.#post = shard && new ShardPost(context, shard);
     this.#site = context.settings.site && new SiteWatch(context);
+    this.#purges = context.settings.auditEvents
+      ? new PurgeWatch(context, { site: this.#site, isTroubled: (account) => this.#backups.isTroubled(account) })
+      : undefined;
     this.#following = new Following(context, {
       backUp: (streams, beside) => this.#backups.runSome(streams, beside),
+      alsoWaiting: () => this.#purges?.waiting ?? [],
       lookAround: (ending) => this.#backups.lookAround(ending),
     });
     this.#backups = new Backups(context, (job, work) => this.#jobs.begin({ job, signal }, work), {
       following: this.#following,
+      purges: this.#purges,
       site: this.#site,
       isLeading: () => this.#whole !== undefined,
     });
@@ -96,11 +104,14 @@ export class Scheduler implements AgentWork {
     const { view } = this.#context;
     view.failures = this.#jobs.failures;
     const stop = new AbortController();
-    const following = this.#following.run(AbortSignal.any([this.#context.signal, stop.signal]));
+    const signal = AbortSignal.any([this.#context.signal, stop.signal]);
+    const loops = [this.#following.run(signal), this.#purges?.run(signal)];
+    if (!this.#following.follower)
+      loops.push(this.#purges?.runBackups(signal, (streams) => this.#backups.runSome(streams, { signal })));
     await this.#run().finally(async () => {
       view.failures = undefined;
       stop.abort();
-      await following;
+      await Promise.all(loops);
       await this.#site?.[Symbol.asyncDispose]();
     });
   }
@@ -177,6 +188,7 @@ export class Scheduler implements AgentWork {
       if (request !== undefined) post?.answer(request, ok && !this.isPaused);
     };
     if (isDue && !isResting) jobs.begin({ job: "backup", signal, onEnd }, () => this.#backups.run(late));
+    if (!jobs.isRunning("backup")) this.#purges?.connectMissing();
     this.#whole?.begin({ ...due, verification: due.verification || this.#backups.wantsVerification }, () => {
       this.#backups.wantsVerification = false;
     });

@@ -3,6 +3,7 @@ import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
+import { identifyAsRelight } from "../jetstream/client-language.ts";
 import { unfinished, unfinishedText } from "../restore/journal/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
@@ -28,6 +29,7 @@ import { lastCommand } from "./run-command.ts";
 /** Runs the command line; returns the exit code. */
 export async function main(args: readonly string[]): Promise<ExitCode> {
   surviveClosedOutput();
+  identifyAsRelight();
   preferOwnToMissing();
   lastCommand.exitCode = ExitCode.ok;
   process.on("exit", reportUnfinished);

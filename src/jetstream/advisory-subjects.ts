@@ -1,6 +1,5 @@
 /**
- * The advisories about streams and consumers that a follower hears. None tells of messages, purges or deletions of
- * messages. The audit of the API would, but it also repeats every answer of the server.
+ * The advisories about streams and consumers that a follower hears. None reports new messages or purges.
  * Source: nats-server server/jetstream_api.go.
  */
 export const advisorySubjects: readonly string[] = [
@@ -9,3 +8,9 @@ export const advisorySubjects: readonly string[] = [
   "CONSUMER.DELETED.>",
   "CONSUMER.PAUSE.>",
 ].map((subject) => `$JS.EVENT.ADVISORY.${subject}`);
+
+/** Repeats every JetStream API request and its response. It is the only advisory that reports purges. */
+export const auditSubject = "$JS.EVENT.ADVISORY.API";
+
+/** False for an imported API, whose audit events go to the exporting account. */
+export const hasOwnAudit = (apiPrefix: string): boolean => /^\$JS\.(?:[^.]+\.)?API$/.test(apiPrefix);

@@ -30,6 +30,12 @@ export type FollowEventJson =
       readonly since?: string | undefined;
     }
   | {
+      /** Purges may go undetected. Backups are not affected. */
+      readonly type: "warning";
+      readonly code: string;
+      readonly message: string;
+    }
+  | {
       readonly type: "recovered";
       readonly what: string;
       /** Set for streams that had not moved. */
@@ -43,6 +49,7 @@ export type FollowEventJson =
     };
 
 export function followEventJson(event: FollowEvent): FollowEventJson {
+  if (event.kind === "warning") return { type: event.kind, code: event.error.code, message: event.error.message };
   if (event.kind === "recovered")
     return { type: event.kind, what: event.what, streams: event.stall?.streams.map(keyOf) };
   if (event.kind === "trouble") {

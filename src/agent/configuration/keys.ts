@@ -170,6 +170,11 @@ export const keys = {
   ...siteNameKeys,
 
   ...choiceKeys,
+  "audit events": optional(
+    of.truth,
+    "false",
+    "Subscribes to the servers' API audit events, to detect purges within seconds. Default: true.",
+  ),
   shard: optional(
     of.shard,
     "0/4",

@@ -21,6 +21,8 @@ export interface AgentSettings extends Connections {
   readonly siteName: string | undefined;
   /** The names of the accounts are known when they were reached. */
   readonly targets: Omit<Targets, "accounts">;
+  /** Whether to subscribe to the servers' audit events. */
+  readonly auditEvents: boolean;
   readonly backup: Schedule;
   readonly verify: { readonly when: Schedule; readonly share: number };
   /** Undefined: replicas are not read. */
@@ -194,6 +196,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
         return { name, place: repository.repository, withinMs: twice(when) };
       }),
     },
+    auditEvents: given["audit events"] ?? true,
     backup: stated ?? { everyMs },
     verify: { when: verified, share: verify.read },
     replicas,

@@ -17,6 +17,7 @@ import type { SiteSource } from "../repository/site-accounts.ts";
 import { stayWithSite } from "../site/stay-with-site.ts";
 import { serverIdsOf } from "./confirmed-servers.ts";
 import { Follower } from "./follower.ts";
+import { FollowerAudit } from "./follower-audit.ts";
 import type { FollowerOptions } from "./follower-options.ts";
 import { leftForLater } from "./large-streams.ts";
 import { showSite, watchSite } from "./site-watch.ts";
@@ -44,6 +45,8 @@ export interface FollowOptions
   /** Ends the following at once, which then throws its reason. */
   readonly failure?: AbortSignal | undefined;
   readonly snapshotEveryMs: number;
+  /** Subscribe to the servers' audit events, to detect purges. Default: true. */
+  readonly auditEvents?: boolean | undefined;
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
 
@@ -84,7 +87,9 @@ export async function followStreams(repository: Repository, options: FollowOptio
     site = "survey" in connected ? connected : undefined;
     const serverIds = serverIdsOf(connected.sessions);
     await stayWithSite(context, repository, site ?? connected.sessions, { name: options.siteName });
-    await follower.prepare(await nameAccounts(connected.sessions), serverIds);
+    const named = await nameAccounts(connected.sessions);
+    await audit?.prepare(named);
+    await follower.prepare(named, serverIds);
     if (!("survey" in connected)) follower.expectAccounts(connected.unreachable);
     return connected;
   };
@@ -104,14 +109,25 @@ export async function followStreams(repository: Repository, options: FollowOptio
     expectPurges.splice(0, expectPurges.length, ...(selection.expectPurges ?? []));
     last = backup;
     onSnapshot(backup);
-    await follower.learn(backup, await nameAccounts(sessions.filter(({ api }) => !api.connection.isClosed())), began);
+    const named = await nameAccounts(sessions.filter(({ api }) => !api.connection.isClosed()));
+    audit?.learn(backup, named, began);
+    await follower.learn(backup, named, began);
     return backup;
   };
+  const audit =
+    options.auditEvents === false
+      ? undefined
+      : new FollowerAudit(repository, {
+          clock,
+          selection: () => selection,
+          onWarning: (error) => onEvent({ kind: "warning", error }),
+        });
   const follower: Follower = new Follower(repository, {
     ...options,
     expectPurges,
     onEvent,
     isWanted: (one) => isSelected(one, selection),
+    alsoWaiting: () => audit?.listener.waiting ?? [],
     notes: { identity: [options.streams, options.exclude, shard], showsLife: true },
     snapshot: (streams, beside) => snapshot({ ...beside, allowEmpty: true, streams }),
     confirmSite: (session) =>
@@ -162,7 +178,8 @@ export async function followStreams(repository: Repository, options: FollowOptio
       // A cancellation closes connections, so it has many faces.
       if (!signal.aborted) failed.abort(error);
     });
-  const [unstored] = await Promise.all([following, stopped.then(() => endsWithin(snapshots, cleanUpMs, options))]);
+  const cleanedUp = stopped.then(() => endsWithin(snapshots, cleanUpMs, options));
+  const [unstored] = await Promise.all([following, audit?.listener.run(signal), cleanedUp]);
   failed.signal.throwIfAborted();
   if (!last) throw new RelightError("CANCELLED", unstored ? `cancelled, so ${unstored.message}` : "cancelled");
   if (unstored) throw unstored;

@@ -10,6 +10,7 @@ export const stallText = ({ since, cause }: Stall): string =>
 
 /** An event as a sentence for a log. Pure. */
 export function followText(event: FollowEvent): string {
+  if (event.kind === "warning") return event.error.message;
   if (event.kind === "trouble" && event.stall) return `trouble with ${event.what}: ${stallText(event.stall)}`;
   if (event.kind === "recovered" && event.stall) return `following goes on for ${event.what}`;
   if (event.kind === "trouble") return `trouble with ${event.what}: ${event.error.message}`;

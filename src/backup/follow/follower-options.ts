@@ -7,6 +7,7 @@ import type { RepositoryBackupOptions } from "../repository/backup-to-repository
 import type { ConfirmSite } from "./confirmed-servers.ts";
 import type { StreamPromise } from "./followed-account.ts";
 import type { NoteOptions } from "./follower-notes.ts";
+import type { WaitingStream } from "./waiting-snapshots.ts";
 import type { Stall } from "./watchdog.ts";
 
 export type Named = Pick<StreamEntry, "account" | "stream">;
@@ -20,6 +21,8 @@ export type FollowEvent =
   | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall?: undefined }
   /** The streams in `what` are behind, and have not moved. */
   | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall: Stall }
+  /** Purges may go undetected. Backups are not affected. */
+  | { readonly kind: "warning"; readonly error: RelightError }
   | { readonly kind: "recovered"; readonly what: string; readonly stall?: Stall };
 
 export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal"> {
@@ -33,6 +36,8 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
   /** Makes a snapshot of streams that wait for one, and has the follower `learn` it. Without it, they only wait. */
   readonly snapshot?: ((streams: readonly string[], beside: Beside) => Promise<unknown>) | undefined;
+  /** Further streams that need a snapshot, followed or not. They share the follower's limit of concurrent snapshots. */
+  readonly alsoWaiting?: (() => readonly WaitingStream[]) | undefined;
   /** Nothing is read from a further server until this has resolved. Default: any server is the site. */
   readonly confirmSite?: ConfirmSite | undefined;
   /** Streams with more to read are left to the caller. */

@@ -261,7 +261,8 @@ export class Follower {
       .map((one) => ({ account: one.account, key: keyOf(one), isGone: false, bytes: laneBytes.medium }));
     const reachable = waiting.filter(({ account }) => this.#accounts.get(account)?.isConnected);
     const own = [...reachable, ...strangers].filter(({ bytes }) => bytes <= mostSnapshotBytes);
-    this.#snapshots.begin(own, (key) => this.#attempts.isUnderWay(key));
+    const byKey = new Map([...(this.#options.alsoWaiting?.() ?? []), ...own].map((stream) => [stream.key, stream]));
+    this.#snapshots.begin([...byKey.values()], (key) => this.#attempts.isUnderWay(key));
   }
 
   async #end(isPatient: boolean): Promise<RelightError | undefined> {

@@ -49,6 +49,7 @@ interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags,
   readonly allowEmpty?: boolean;
   readonly follow?: boolean;
   readonly snapshotEvery: number;
+  readonly auditEvents: boolean;
 }
 
 export function registerRepositoryBackup(parent: Command): void {
@@ -71,6 +72,7 @@ export function registerRepositoryBackup(parent: Command): void {
     .addOption(flagOption("allowEmpty"))
     .addOption(flagOption("follow").conflicts(["dryRun", "failUntilReleased"]))
     .addOption(flagOption("snapshotEvery"))
+    .addOption(flagOption("noAuditEvents"))
     .addOption(dryRunOption("list the changed streams and estimate the new data; store nothing"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
@@ -89,6 +91,8 @@ export function registerRepositoryBackup(parent: Command): void {
     keepHeapSmall();
     const validate = (): void => {
       checkSiteFlags(command, { isWhole: streams.length === 0 });
+      if (!flags.auditEvents && !flags.follow)
+        throw new RelightError("USAGE", `${Flag.noAuditEvents} needs ${Flag.follow}`);
       if (command.getOptionValueSource("snapshotEvery") !== "cli") return;
       if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} needs ${Flag.follow}`);
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} cannot be less than 1s`);
@@ -215,6 +219,7 @@ const following = (
           siteName: siteNameOf(flags),
           compareWithinMs: flags.compareWithin,
           snapshotEveryMs: flags.snapshotEvery,
+          auditEvents: flags.auditEvents,
           connect,
           onEvent,
           onSnapshot: (backup) => onEvent({ backup }),

@@ -21,6 +21,7 @@ export interface FollowedSnapshot {
 export const followRenderer: Renderer<RepositoryBackup, FollowEvent | FollowedSnapshot> = {
   eventText: (event) => {
     if ("backup" in event) printSnapshot(event.backup);
+    else if (event.kind === "warning") printWarning(`${followText(event)}. ${hintOf(event.error)}\n`);
     else if (event.kind !== "trouble") printText(`${followText(event)}\n`);
     else printMessage(`${followText(event)}\n${event.stall ? `  ${suggest(hintOf(event.error))}\n` : ""}`);
   },

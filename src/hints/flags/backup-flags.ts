@@ -33,6 +33,10 @@ export const backupFlags = {
     default: "5m",
     help: "with --follow: the time between snapshots",
   },
+  noAuditEvents: {
+    name: "--no-audit-events",
+    help: "with --follow: do not subscribe to API audit events to detect purges",
+  },
   check: { name: "--check", help: "look for errors in the configuration and try all that it names; change nothing" },
   noConsumers: { name: "--no-consumers", help: "leave out the consumers" },
   chunkSize: {

@@ -1,4 +1,4 @@
-import { advisorySubjects } from "../advisory-subjects.ts";
+import { advisorySubjects, auditSubject } from "../advisory-subjects.ts";
 import type { SubjectRule } from "../landing.ts";
 
 /** What a session is for. It decides what an issued user may do: see docs/design/permissions.md. */
@@ -44,7 +44,8 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   const more = purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>"] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
   return {
     publish: [...api, ...more, ...lock, `${inboxPrefix}.relight-merge`, "$JS.FC.>", "$SYS.REQ.USER.INFO"],
-    subscribe: purpose === "backup" ? [...subscribe, ...advisorySubjects, "$JS.API.STREAM.UPDATE.*"] : subscribe,
+    subscribe:
+      purpose === "backup" ? [...subscribe, ...advisorySubjects, auditSubject, "$JS.API.STREAM.UPDATE.*"] : subscribe,
   };
 }
 

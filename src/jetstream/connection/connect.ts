@@ -5,6 +5,7 @@ import { logRequest } from "../../system/request-log.ts";
 import { AccountGuard } from "../account-guard.ts";
 import type { Witness } from "../landing.ts";
 import { openSession, type Session } from "../session.ts";
+import { withSpareSlots } from "../spare-connections.ts";
 import type { Wire } from "../wire/wire.ts";
 import { announcedServers } from "./announced-servers.ts";
 import { connectError, type DialFailure } from "./connect-error.ts";
@@ -53,6 +54,10 @@ export async function connect(settings: ConnectionSettings, options: ConnectOpti
 
 /** Like {@link connect}, with credentials and files that were already read. */
 export async function connectPrepared(dialling: Dialling): Promise<NatsConnection> {
+  return await withSpareSlots(dialling, () => connectToAny(dialling));
+}
+
+async function connectToAny(dialling: Dialling): Promise<NatsConnection> {
   const { settings, signal } = dialling;
   const failures: DialFailure[] = [];
   for (const server of shuffled(settings.servers)) {

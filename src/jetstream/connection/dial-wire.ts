@@ -1,6 +1,7 @@
 import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect as tlsDial } from "node:tls";
 import { clockOf } from "../../system/context.ts";
+import { relightLanguage } from "../client-language.ts";
 import { type Greeting, WireConnection } from "../wire/wire-connection.ts";
 import type { Dialling } from "./dialling.ts";
 import type { LoadedTls } from "./load-tls.ts";
@@ -82,7 +83,7 @@ async function introduced(
     pedantic: false,
     tls_required: tls !== undefined,
     name: settings.name,
-    lang: "relight",
+    lang: relightLanguage,
     version: "1",
     protocol: 1,
     headers: true,

@@ -11,6 +11,7 @@ import {
   wsconnect,
 } from "@nats-io/nats-core";
 import { connect as tcpConnect } from "@nats-io/transport-node";
+import { identityFields } from "../client-language.ts";
 import { learnServers } from "./announced-servers.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { DialAttempts } from "./dial-attempts.ts";
@@ -104,7 +105,8 @@ function connectionOptions(
     servers: [clientAddress(server)],
     name: settings.name,
     timeout: settings.timeoutMs,
-    authenticator: (nonce?: string): Auth => credentials.authenticate(nonce, userInfo()),
+    authenticator: (nonce?: string): Auth =>
+      ({ ...credentials.authenticate(nonce, userInfo()), ...identityFields() }) as Auth,
     reconnectToServer: ([next]) => {
       target = next;
       return next ? { server: next, delay: attempts.begin() } : null;

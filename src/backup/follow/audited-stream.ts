@@ -1,0 +1,106 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
+import { isLargeLoss } from "../loss/loss-threshold.ts";
+import { PurgeWindow, purgeWindowMs } from "./purge-window.ts";
+import { TokenBucket } from "./token-bucket.ts";
+
+/** A stream's state after its events. `unknown`: the request for it failed. */
+export type StateAfterEvents = StreamInfo | "gone" | "unknown";
+
+/** The events that arrived from one server. */
+interface Pending {
+  readonly purges: PurgeWindow;
+  deletion?: AuditEvent | undefined;
+}
+
+/** A check waits for the end of a burst of purges, but not for long. */
+const settleMs = { quiet: 300, max: 1_200 };
+/** A stream whose purges look small is checked at most this often. */
+const recheckMs = 5_000;
+/** Limits the records of a stream that is emptied again and again. Later purges are added up, not dropped. */
+const recordRate = { burst: 5, intervalMs: 60_000 };
+const maxServers = 8;
+
+/** Decides which events of one stream are recorded, and when. It does no I/O. Times are by the monotonic clock. */
+export class AuditedStream {
+  readonly #pendingByServer = new Map<string, Pending>();
+  readonly #records = new TokenBucket(recordRate);
+  /** When the oldest event arrived that no check has covered. */
+  #uncheckedSince: number | undefined;
+  #lastEventAt = 0;
+  #lastCheck: { readonly at: number; readonly remaining: number } | undefined;
+
+  add(event: AuditEvent, server: string, now: number): void {
+    if (!this.#pendingByServer.has(server) && this.#pendingByServer.size >= maxServers) return;
+    const pending = this.#pendingByServer.get(server) ?? { purges: new PurgeWindow() };
+    this.#pendingByServer.set(server, pending);
+    if (this.#uncheckedSince === undefined) pending.purges.expire(now);
+    if (event.kind === "purge") pending.purges.add(event, now);
+    else pending.deletion ??= event;
+    this.#uncheckedSince ??= now;
+    this.#lastEventAt = now;
+  }
+
+  get hasUncheckedEvents(): boolean {
+    return this.#uncheckedSince !== undefined;
+  }
+
+  /** Whether the events may be a large loss, according to the last check. */
+  get isUrgent(): boolean {
+    const remaining = this.#lastCheck?.remaining ?? 0;
+    return [...this.#pendingByServer.values()].some(
+      ({ purges, deletion }) => deletion !== undefined || isLargeLoss(purges.messages, purges.messages + remaining),
+    );
+  }
+
+  get lastCheckAt(): number {
+    return this.#lastCheck?.at ?? Number.NEGATIVE_INFINITY;
+  }
+
+  isDue(now: number): boolean {
+    if (this.#uncheckedSince === undefined || !this.#records.hasToken(now)) return false;
+    const isSettled = now - this.#lastEventAt >= settleMs.quiet || now - this.#uncheckedSince >= settleMs.max;
+    return isSettled && (this.isUrgent || now - this.lastCheckAt >= recheckMs);
+  }
+
+  /** Whether its events are too old to add up with a new one, and its rate limit has recovered. */
+  isIdle(now: number): boolean {
+    return now - this.#lastEventAt > purgeWindowMs && this.#records.isFull(now);
+  }
+
+  /** Returns the events to record. `requestedAt`: when the state was requested. */
+  check(state: StateAfterEvents, requestedAt: number): readonly AuditEvent[] {
+    // Without a state the events are recorded, because the backup checks them again.
+    const info = typeof state === "string" ? undefined : state;
+    const remaining = info?.state.messages ?? 0;
+    const events: AuditEvent[] = [];
+    for (const [server, pending] of this.#pendingByServer) {
+      const { purges, deletion } = pending;
+      const isRecreated = deletion !== undefined && info !== undefined && isCreatedAfter(info, deletion);
+      const isOtherStream = info !== undefined && !isRecreated && !isHostedBy(info, server);
+      const purge = isOtherStream ? undefined : purges.takeLargeLoss(isRecreated ? 0 : remaining);
+      if (purge) events.push(purge);
+      if (deletion && (isRecreated || !info)) events.push(deletion);
+      pending.deletion = undefined;
+      purges.expire(requestedAt);
+      if (isOtherStream || purges.messages === 0) this.#pendingByServer.delete(server);
+    }
+    this.#lastCheck = { at: requestedAt, remaining };
+    const hasNewerEvents = this.#lastEventAt > requestedAt && this.#pendingByServer.size > 0;
+    this.#uncheckedSince = hasNewerEvents ? this.#lastEventAt : undefined;
+    if (events.length > 0) this.#records.take(requestedAt);
+    return events.sort((a, b) => a.at.localeCompare(b.at));
+  }
+}
+
+/** The two times can come from different servers of a cluster. */
+const clockSkewMs = 1_000;
+
+const isCreatedAfter = ({ created }: StreamInfo, { at }: AuditEvent): boolean =>
+  Date.parse(created) >= Date.parse(at) - clockSkewMs;
+
+/** A stream's leader answers its purges. This tells a leaf node's stream from the hub's if neither has a domain. */
+function isHostedBy({ cluster }: StreamInfo, server: string): boolean {
+  if (!cluster?.leader) return true;
+  return cluster.leader === server || (cluster.replicas ?? []).some(({ name }) => name === server);
+}
