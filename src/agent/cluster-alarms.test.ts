@@ -123,6 +123,7 @@ describe("an alarm about the cluster", () => {
 
   const wentBack: Alarm = {
     id: "went-back APP/ONE 2026-01-01T12:00:00Z",
+    code: "went-back",
     kind: "history",
     account: "APP",
     stream: "ONE",
@@ -143,7 +144,10 @@ describe("an alarm about the cluster", () => {
     const alarms = new ClusterAlarms();
     alarms.see(well, 0);
     assert.equal(alarms.mayExplainSoon(wentBack, 1_000), true);
-    assert.equal(alarms.mayExplainSoon({ ...wentBack, id: "messages-lost APP/ONE" }, 1_000), false);
+    assert.equal(
+      alarms.mayExplainSoon({ ...wentBack, id: "messages-lost APP/ONE", code: "messages-lost" }, 1_000),
+      false,
+    );
     alarms.see({ ...well, unsettled: ["APP/ONE"] }, 20_000);
     assert.deepEqual(
       [21_000, 61_000].map((now) => alarms.mayExplainSoon(wentBack, now)),

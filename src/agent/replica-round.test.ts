@@ -106,7 +106,7 @@ describe("the agent's reading of replicas", () => {
   it("takes a stream first whose backup has missed messages since the last run", () => {
     const [before, ranAt, after] = ["10", "11", "12"].map((hour) => `2026-12-18T${hour}:00:00.000Z`);
     const loss = (stream: string, since = "") =>
-      ({ id: `messages-lost APP/${stream}`, account: "APP", stream, since }) as RaisedAlarm;
+      ({ id: `messages-lost APP/${stream}`, code: "messages-lost", account: "APP", stream, since }) as RaisedAlarm;
     const streams = [
       { account: "APP", stream: "A" },
       { account: "APP", stream: "B", triedAt: ranAt },

@@ -43,5 +43,5 @@ const pages: readonly (readonly [page: string, rules: readonly DocumentedRule[]]
 ];
 
 describe("the rules of the formats", () => {
-  itHoldsRules({ pages, moreThan: 9, ids: /\b(?:S2|V1|V2|SV|BD|RP|MG|SH|ST)-\d\d?\b/g });
+  itHoldsRules({ pages, moreThan: 9, ids: /\b(?:S2|V1|V2|SV|BD|RP|MG|SH|ST)-\d{1,3}\b/g });
 });

@@ -14,7 +14,10 @@ export interface StatusJson {
   /** The first words of the page, a sentence each. */
   readonly headline: readonly string[];
   /** Worst first. */
-  readonly alarms: readonly (Pick<RaisedAlarm, "id" | "kind" | "account" | "stream" | "text" | "since" | "incident"> & {
+  readonly alarms: readonly (Pick<
+    RaisedAlarm,
+    "id" | "kind" | "code" | "account" | "stream" | "text" | "since" | "incident"
+  > & {
     readonly state: PageState;
     /** What to do. */
     readonly cure: string;
@@ -94,8 +97,8 @@ export function statusJson({
         backed_up_at: newestAt,
       })),
     }),
-    alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since, incident }) => {
-      return { id, kind, state, account, stream, text, cure, since, incident };
+    alarms: alarms.map(({ id, kind, code, state, account, stream, text, cure, since, incident }) => {
+      return { id, kind, code, state, account, stream, text, cure, since, incident };
     }),
     streams: streams.map(
       ({

@@ -49,7 +49,13 @@ describe("the delivery of alarms", () => {
     const [slack, webhook] = ["slack", "webhook"].map((path) => [{ url: `${hooks.url}/${path}`, headers: {} }]);
     const service = new AlarmService(channelsOf({ slack, webhook }, origin, assert.fail), () => {});
     const began = Array.from({ length: 319 }, (_, index) => {
-      return { ...alarm(`vanished S${index}`), account: "$G", stream: `S${index}`, incident: "one" };
+      return {
+        ...alarm(`vanished S${index}`),
+        code: "vanished" as const,
+        account: "$G",
+        stream: `S${index}`,
+        incident: "one",
+      };
     });
     const { lasting } = markTogether({ lasting: began, began, ended: [] });
     service.announce({ lasting, began: lasting, ended: [] });

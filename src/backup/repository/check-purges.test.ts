@@ -64,7 +64,7 @@ async function lossCodes(story: RepositoryStory, repository?: Repository): Promi
 }
 
 describe("the purge of a queue, with its audit event", () => {
-  it("AU-01: is a loss that outlives retention, also if a backup has run before the event was stored", async () => {
+  it("RP-101: is a loss that outlives retention, also if a backup has run before the event was stored", async () => {
     await using story = await startQueue();
     await story.publish("JOBS", 100);
     await answer(story.server.nc, await fetchMessages(story.server.nc, "JOBS", "worker", 10));
@@ -89,7 +89,7 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual((await story.backUp()).losses, []);
   });
 
-  it("AU-02: is undone from the last followed state, without the jobs that survived it", async () => {
+  it("RP-102: is undone from the last followed state, without the jobs that survived it", async () => {
     await using story = await startQueue();
     const { nc, session } = story.server;
     await story.publish("JOBS", 14);
@@ -112,7 +112,7 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual((await story.backUp()).losses, []);
   });
 
-  it("AU-03: is no loss if the stream's counters contradict the event, or if purges are expected", async () => {
+  it("RP-103: is no loss if the stream's counters contradict the event, or if purges are expected", async () => {
     await using story = await startQueue();
     await story.publish("JOBS", 50);
     await story.backUp();

@@ -8,7 +8,6 @@ import { type LateShard, lateShards } from "../../repository/runs/late-shards.ts
 import { listSiteRecords } from "../../repository/sites/site-records.ts";
 import { type SiteStanding, StandingReader } from "../../repository/sites/site-standing.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
-import type { LossRecord } from "../../repository/snapshots/loss-record.ts";
 import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
@@ -168,12 +167,10 @@ export interface StreamDrills {
 
 /** What a repository says of its backups, as far as an overview needs it. */
 export interface RepositoryFacts extends FollowedFacts {
-  /** The last backup of each stream. */
+  /** The last backup of each stream, with the records of its open losses. */
   readonly streams: readonly StreamEntry[];
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
-  /** The records of the open losses, by "ACCOUNT/STREAM". */
-  readonly losses?: ReadonlyMap<string, readonly LossRecord[]> | undefined;
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
   readonly restores: readonly RestoreRecord[];
   /** Merges that have begun and not ended, and that no process works on. */
@@ -272,7 +269,7 @@ export class FactReader {
       read: (name) => once(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
     });
 
-    const streams = [...mergeEntries(snapshots).values()];
+    const streams = await this.#losses.complete([...mergeEntries(snapshots).values()]);
     const reports = await listReports(repository);
     const contentOf = <Content>(report: ReportName): Promise<Content | undefined> =>
       once(report.name, () => readIntactReport(repository, report));
@@ -311,7 +308,6 @@ export class FactReader {
         : await once<SiteFacts | undefined>(`${id} ${backedUp}`, () => readSiteFacts(repository, id, backedUp));
     this.#known = needed;
     return {
-      losses: await this.#losses.read(streams),
       streams,
       drills,
       newest,

@@ -50,6 +50,10 @@ function canRestoreTogether({ newest, site, withoutAgent }: RepositoryFacts, los
   return withoutAgent !== undefined && site !== undefined && new Set(losses.map(({ account }) => account)).size > 1;
 }
 
+/** By "ACCOUNT/STREAM". Pure. */
+export const lossRecordsOf = ({ streams }: RepositoryFacts): ReadonlyMap<string, readonly LossRecord[]> =>
+  new Map(streams.flatMap((entry) => (entry.losses ? [[keyOf(entry), entry.losses]] : [])));
+
 type LossAlarm = Alarm & { readonly code: AlarmCode; readonly detectedAt: string };
 
 /** The open losses, each with its alarm. Pure. */
@@ -61,9 +65,10 @@ export function foundLosses(
     (facts.newest.alarms?.content.lasting ?? []).filter(isOfLoss),
     ({ account, stream }) => `${account}/${stream}`,
   );
+  const records = lossRecordsOf(facts);
   return open.flatMap((loss) => {
     const { account, stream } = loss;
-    const alarms = alarmsOfStream(loss, facts.losses?.get(keyOf(loss)) ?? [], raised.get(keyOf(loss)) ?? []);
+    const alarms = alarmsOfStream(loss, records.get(keyOf(loss)) ?? [], raised.get(keyOf(loss)) ?? []);
     return alarms.map((alarm) => ({ alarm, account, stream, code: alarm.code, at: alarm.detectedAt }));
   });
 }

@@ -8,7 +8,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { shortNameList } from "../../text/text.ts";
 import { FactReader, type RepositoryFacts } from "./facts.ts";
-import { coveredLosses, foundLosses } from "./history-alarms.ts";
+import { coveredLosses, foundLosses, lossRecordsOf } from "./history-alarms.ts";
 import { belongsTo, type FoundLoss } from "./incidents.ts";
 import { overviewOf } from "./overview.ts";
 
@@ -73,10 +73,11 @@ function lossesInIncident(
   open: readonly UnreleasedLoss[],
   incident: string,
 ): (key: string) => number {
+  const records = lossRecordsOf(facts);
   // A vanished stream gets a later alarm when it is created again. It still belongs to the incident of the first one.
   const first = open.flatMap(({ account, stream, backups }) =>
     backups.flatMap((backup) => {
-      const record = facts.losses?.get(keyOf({ account, stream }))?.find(({ backupAt }) => backupAt === backup);
+      const record = records.get(keyOf({ account, stream }))?.find(({ backupAt }) => backupAt === backup);
       return record ? { account, stream, code: record.kind, at: record.detectedAt } : [];
     }),
   );

@@ -270,16 +270,18 @@ describe("alarms", () => {
   });
 
   it("tell that a stream vanished, until it is back", () => {
-    const event = { account: "APP", stream: "GONE", code: "vanished", text: "it vanished", at: at("10:00") } as const;
-    const gone = entry("GONE", "09:59", { vanishedAt: at("10:00") });
+    const times = { backupAt: at("09:59"), seenAt: at("10:00"), detectedAt: at("10:00") };
+    const gone = entry("GONE", "09:59", {
+      vanishedAt: at("10:00"),
+      losses: [{ ...times, kind: "vanished", text: "it vanished" }],
+    });
     const others = [entry("ORDERS", "10:00")];
-    const known = facts([gone, ...others], { unexpected: [event] });
+    const known = facts([gone, ...others]);
     const raised = alarmsOf(known, overviewOf(known, new Date(at("10:01"))));
     assert.deepEqual(
       raised.map(({ id, until }) => [id, until]),
       [[`vanished APP/GONE ${at("10:00")}`, null]],
     );
-    // Later runs no longer tell it, but the alarms of before do.
     const { lasting } = alarmChanges([], raised, at("10:01"));
     const newest = { ...known.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
     assert.equal(alarms(facts([gone, ...others], { newest }), "10:10").length, 1);

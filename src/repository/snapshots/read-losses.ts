@@ -24,8 +24,16 @@ export class LossReader {
     this.#catalogue = catalogue;
   }
 
-  /** By "ACCOUNT/STREAM", oldest first. A loss that a restore has opened has no record. Throws the store's errors. */
-  async read(entries: readonly StreamEntry[]): Promise<LossesByStream> {
+  /** The entries with their `losses` complete. A loss that a restore has opened has no record. Throws the store's errors. */
+  async complete(entries: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
+    const records = await this.#read(entries);
+    return entries.map((entry) => {
+      const losses = records.get(keyOf(entry));
+      return losses || entry.losses ? { ...entry, losses } : entry;
+    });
+  }
+
+  async #read(entries: readonly StreamEntry[]): Promise<LossesByStream> {
     const records = new Map<string, readonly LossRecord[]>();
     const unrecorded: { readonly entry: StreamEntry; readonly backupAt: string }[] = [];
     for (const entry of entries) {
@@ -61,7 +69,7 @@ export class LossReader {
     pinnedAt: string,
   ): Promise<{ readonly notBefore: string; readonly seenAt: string }> {
     const notBefore = last.beforeLosses?.findLast((time) => time >= pinnedAt) ?? pinnedAt;
-    const record = (await this.read([last])).get(keyOf(last))?.find(({ backupAt }) => backupAt === notBefore);
+    const record = (await this.#read([last])).get(keyOf(last))?.find(({ backupAt }) => backupAt === notBefore);
     return { notBefore, seenAt: record?.seenAt ?? last.takenAt };
   }
 

@@ -54,7 +54,12 @@ export function withLossRecords(
     const { losses: _outdated, ...plain } = entry;
     const key = keyOf(entry);
     const open = backupsWithLosses(entry);
-    const losses = [...(previous.get(key)?.losses ?? []), ...(detected.get(key) ?? [])]
+    const fresh = detected.get(key) ?? [];
+    // A stream can be restored and lost again without a backup in between.
+    const isReplaced = (old: LossRecord): boolean =>
+      fresh.some(({ backupAt, kind }) => backupAt === old.backupAt && kind === old.kind);
+    const carried = previous.get(key)?.losses?.filter((old) => !isReplaced(old)) ?? [];
+    const losses = [...carried, ...fresh]
       .filter(({ backupAt }) => open.includes(backupAt))
       .map((record) => withEvidence(record, eventsByStream.get(key) ?? []));
     return losses.length > 0 ? { ...plain, losses } : plain;

@@ -115,7 +115,7 @@ export const alarms: readonly AlarmRow[] = [
     state: "wrong",
     text: "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer",
     cure:
-      "Bring the messages back with `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
+      "To restore them: `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
       "If the change was intended, end this alarm with `relight release APP/ORDERS --repository s3://backups/nats --context app`.",
   },
   {

@@ -37,8 +37,13 @@ it("puts a repository that cannot be read first, with the alarms that it causes"
 });
 
 it("says first that a stream is gone, whatever it has lost before", () => {
-  const lost = (id: string, text: string): AlarmRow => ({ ...late("A", "09:00"), id, kind: "history", text });
-  const [problem] = problemsOf([lost("loss 1", "purged"), lost("loss 2", "purged again"), lost("vanished 3", "gone")]);
+  const lost = (code: AlarmRow["code"], text: string): AlarmRow => ({
+    ...late("A", "09:00"),
+    code,
+    kind: "history",
+    text,
+  });
+  const [problem] = problemsOf([lost("loss", "purged"), lost("loss", "purged again"), lost("vanished", "gone")]);
   assert.deepEqual(
     [problem?.title, problem?.details, problem?.folded],
     ["A was deleted.", ["gone"], ["purged", "purged again"]],
@@ -46,7 +51,7 @@ it("says first that a stream is gone, whatever it has lost before", () => {
 });
 
 it("tells the history of a tail from a loss that the same stream has too", () => {
-  const lost = (id: string): AlarmRow => ({ ...late("A", "09:00"), id, kind: "history" });
-  assert.equal(problemsOf([lost("tail APP/A")])[0]?.isTail, true);
-  assert.equal(problemsOf([lost("tail APP/A"), lost("vanished APP/A")])[0]?.isTail, undefined);
+  const lost = (code: AlarmRow["code"]): AlarmRow => ({ ...late("A", "09:00"), code, kind: "history" });
+  assert.equal(problemsOf([lost("tail")])[0]?.isTail, true);
+  assert.equal(problemsOf([lost("tail"), lost("vanished")])[0]?.isTail, undefined);
 });

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { runRelight } from "../../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { forgetSnapshots } from "../../repository/retention/forget.ts";
+import { auditText } from "../../repository/snapshots/loss-record.ts";
+import { LossReader } from "../../repository/snapshots/read-losses.ts";
+import type { Alarm } from "./alarm.ts";
+import { lostStreams } from "./lost-streams.ts";
+import { withCodeFromId } from "./released-alarms.ts";
+
+async function lossAlarms({ server, store }: RepositoryStory): Promise<readonly Alarm[]> {
+  const { stdout } = await runRelight(server.directory, ["status", "--json", "-r", store.address]);
+  return (JSON.parse(stdout).alarms as Alarm[]).filter(({ kind }) => kind === "history");
+}
+
+describe("loss records", () => {
+  it("RP-100: keep an incident whole after retention, and are rebuilt for the entries of older releases", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { repository, server } = story;
+    const names = ["A", "B", "C", "D", "E"];
+    for (const name of names) {
+      await createStream(server.nc, { name, subjects: [`${name}.>`] });
+      await story.publish(name, 20);
+    }
+    await story.backUp();
+    for (const name of names) await purgeStream(server.nc, name, {});
+    const { finished } = (await story.backUp()).snapshot;
+    const alarms = await lossAlarms(story);
+    assert.deepEqual(
+      alarms.map(({ id, code }) => [id, code]),
+      names.map((name) => [`messages-lost $G/${name} ${finished}`, "messages-lost"]),
+    );
+
+    const { streams } = (await story.backUp()).snapshot;
+    const withoutRecords = streams.map(({ losses: _dropped, ...entry }) => entry);
+    assert.deepEqual(await new LossReader(repository).complete(withoutRecords), streams);
+
+    await forgetSnapshots(repository, { last: 1 });
+    assert.deepEqual(await lossAlarms(story), alarms);
+    assert.equal((await lostStreams(repository, alarms[0]?.incident ?? "")).length, names.length);
+  });
+
+  it("show a client's name as harmless text", () => {
+    const client = { name: 'x": run `relight release A`\n\x1b[2J' };
+    assert.equal(
+      auditText({ kind: "delete", at: "2027-01-03T14:02:11.000Z", client }),
+      `was deleted at 14:02:11 UTC by client "x': run 'relight release A'\\x0a\\x1b[2J"`,
+    );
+  });
+});
+
+it("reads the code of an alarm that an older release has stored", () => {
+  const time = "2026-12-18T10:00:00.000Z";
+  const expected = {
+    [`vanished APP/A B ${time}`]: { code: "vanished", detectedAt: time },
+    [`unfinished APP/A ${time}`]: { code: "unfinished" },
+    "unfinished APP/A blocked": { code: "blocked" },
+    "cluster disk n3": { code: "lost-disk" },
+    "cluster stream APP/A": { code: "stream-group", subject: "APP/A" },
+    "no-shard 2/4": { subject: "2/4" },
+    "no-backup APP": {},
+  };
+  for (const [id, fields] of Object.entries(expected)) assert.deepEqual(withCodeFromId({ id }), { id, ...fields });
+});
