@@ -176,6 +176,7 @@ async function storeAndCommit(
     started: run.started.toISOString(),
     now,
     restores,
+    auditEvents: Map.groupBy(await readAuditEvents(repository, reports), keyOf),
     positions: new Map(),
     isSafety: options.isSafety,
     run,

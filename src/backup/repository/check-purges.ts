@@ -44,15 +44,30 @@ interface StateBefore extends LastBackup {
 const maxSearches = 4;
 
 /** The stream's purges that no backup has checked. A safety backup leaves them to the next ordinary one. */
-export async function pendingPurges(context: StoreContext, stream: string): Promise<readonly AuditEvent[]> {
-  const { repository, run, restores, account, isSafety } = context;
+export function pendingPurges(
+  { run, account, isSafety, auditEvents }: StoreContext,
+  stream: string,
+  events = auditEvents.get(keyOf({ account, stream })) ?? [],
+): readonly AuditEvent[] {
   const entry = run.find(account, stream);
-  if (!entry || isSafety) return [];
-  const events = await readAuditEvents(repository, restores.reports);
-  return uncheckedPurges(
-    entry,
-    events.filter((event) => keyOf(event) === keyOf(entry)),
+  return entry && !isSafety ? uncheckedPurges(entry, events) : [];
+}
+
+/**
+ * Another run may have recorded a purge since this one began, and this run's later entry would hide that loss. So a
+ * queue that has shrunk needs the newest events, but only those of purges before it was read.
+ */
+async function purgesBeforeReading(context: StoreContext, stream: ReadStream): Promise<readonly AuditEvent[]> {
+  const { repository, restores, auditEvents } = context;
+  const { entry } = stream.last;
+  if (context.isSafety || !mayHidePurge(stream)) return pendingPurges(context, entry.stream);
+  await restores.refresh();
+  const atStart = new Set(auditEvents.get(keyOf(entry))?.map(({ receivedAt }) => receivedAt));
+  const readAtMs = Date.parse(stream.stored.info.ts ?? "");
+  const events = (await readAuditEvents(repository, restores.reports)).filter(
+    (event) => keyOf(event) === keyOf(entry) && (atStart.has(event.receivedAt) || Date.parse(event.at) < readAtMs),
   );
+  return pendingPurges(context, entry.stream, events);
 }
 
 /**
@@ -61,9 +76,7 @@ export async function pendingPurges(context: StoreContext, stream: string): Prom
  */
 export async function checkPurges(context: StoreContext, stream: ReadStream): Promise<CheckedPurges> {
   const { last } = stream;
-  // Another run may have recorded a purge since this one began. This run's later entry would hide that loss.
-  if (mayHidePurge(stream) && !context.isSafety) await context.restores.refresh();
-  const pending = await pendingPurges(context, last.entry.stream);
+  const pending = await purgesBeforeReading(context, stream);
   if (pending.length === 0) return { auditedUntil: last.entry.auditedUntil };
 
   const auditedUntil = newestTime(pending.map(({ receivedAt }) => receivedAt));

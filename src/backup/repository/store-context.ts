@@ -1,6 +1,7 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
+import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Context } from "../../system/context.ts";
@@ -22,6 +23,8 @@ export interface StoreContext extends Context {
   /** Whether `verify` found a difference between a stream and this backup of it. */
   readonly isSuspect: (entry: StreamEntry) => boolean;
   readonly restores: RestoreWatch;
+  /** The events that were recorded before the run asked the server anything. By "ACCOUNT/STREAM". */
+  readonly auditEvents: ReadonlyMap<string, readonly AuditEvent[]>;
   /** The consumers of all streams that had any, from before the run read any stream. By "ACCOUNT/STREAM". */
   readonly positions: Map<string, Positions>;
   /** For the entries that the run makes: see `StreamEntry.isSafety`. */

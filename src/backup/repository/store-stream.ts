@@ -63,7 +63,7 @@ export async function storeStream(
 
   const unchanged = unchangedEntry(look, context);
   // The last backup may have seen a purge before its event was stored.
-  if (unchanged && (await pendingPurges(context, stream)).length === 0) {
+  if (unchanged && pendingPurges(context, stream).length === 0) {
     return { entry: unchanged, how: "unchanged", unexpected: notesOf(look, look.intact?.record).map(named), isHeld };
   }
 
