@@ -11,10 +11,11 @@ import type { Repository } from "../repository/repository.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
-import { accidentText, toldAccident } from "../restore/choose/accident.ts";
+import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
+import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";
 import type { StreamRestoreResult } from "../restore/job/restore-result.ts";
 import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
@@ -53,7 +54,12 @@ export async function listAccidents(
   const [ofRun] = await accountsOfRun(repository, source, { signal });
   const known = "survey" in source ? await latestEntries(repository) : new Map();
   const { done, failedAccounts } = await ofRun.visit(known, {}, async ({ session, account }) => {
-    const { streams: found, consumers, unchecked } = await (await Accidents.open(repository, session)).all();
+    const {
+      streams: found,
+      consumers,
+      unchecked,
+      unverifiedQueues,
+    } = await (await Accidents.open(repository, session)).all();
     const streams = [...Map.groupBy(found, ({ stream }) => stream)].map(([stream, own]) => ({
       name: nameToType(session, { account, stream }),
       accidents: own.map((one) => ({ ...toldAccident(one), account })),
@@ -63,12 +69,13 @@ export async function listAccidents(
       accident: { ...one, account },
     }));
     const uncheckedNames = unchecked.map((stream) => nameToType(session, { account, stream }));
-    return { account, streams, consumers: named, unchecked: uncheckedNames, present: [] };
+    return { account, streams, consumers: named, unchecked: uncheckedNames, unverifiedQueues, present: [] };
   });
   const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
   const [streams, consumers] = [done.flatMap((one) => one.streams), done.flatMap((one) => one.consumers)];
   const unchecked = done.flatMap((one) => one.unchecked);
-  return { kind: "listed", streams, consumers, failedAccounts, unchecked, exitCode };
+  const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
+  return { kind: "listed", streams, consumers, failedAccounts, unchecked, unverifiedQueues, exitCode };
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */
@@ -115,19 +122,22 @@ export async function undoStream(
   const nextTry = async (): Promise<NextTry | undefined> => {
     if (wholeBucket) return askForTime(wholeBucket);
     if (!isIdle) return afterMove(results[0]?.plan, to);
-    return to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped);
+    return to ? await beforeAccident(session, repository, entry, to) : undefined;
   };
+  const unproven = isIdle ? chosen.unproven : undefined;
+  const exitCode = refusal?.exitCode ?? exitCodeOfRestore(results);
   return {
     kind: "undone",
     name,
-    accidents,
+    accidents: unproven?.reason === "consumers-changed" ? [unclearAccident(entry, unproven)] : accidents,
+    unproven,
     consumers: consumerAccident ? [consumerAccident] : otherConsumers,
     otherConsumers,
     results,
     refusal,
     replay: to && consumer === undefined ? replayHint(name, results[0], to) : undefined,
     nextTry: await nextTry(),
-    exitCode: refusal?.exitCode ?? exitCodeOfRestore(results),
+    exitCode: unproven && exitCode === ExitCode.ok ? ExitCode.incomplete : exitCode,
   };
 }
 
@@ -180,21 +190,23 @@ async function beforeAccident(
   );
 }
 
-/** A server counts a message as acknowledged that is purged after its delivery. */
-function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePlan): NextTry | undefined {
-  // The summary has the command for an unclear case.
-  if (!merge || config.retention === "limits" || merge.isUnclear) return undefined;
-  return { why: "If it was purged all the same, name a time before that, such as that of a backup", to: takenAt };
+/** A queue that lacks messages after a consumer has lost its delivery count. */
+function unclearAccident({ account, stream }: StreamEntry, { backup, backlog }: UnprovenRemoval): Accident {
+  const messages = backlog.find(({ time }) => time === backup)?.messages ?? 0;
+  return { account, stream, kind: "purged", backup, messages, isUnclear: true };
 }
 
 /** After an undo to a time: how to deliver again what a consumer has skipped or wrongly acknowledged since then. */
-function replayHint(stream: string, result: StreamRestoreResult | undefined, to: Date): Hint | undefined {
+function replayHint(stream: string, result: StreamRestoreResult | undefined, to: Date): Hint | string | undefined {
   if (!result || "error" in result || result.plan.keys) return undefined;
   const { config, expected } = result.plan;
   if (removesAcknowledged(config)) {
-    const scope = "This covers only the messages that the stream had at that time, and so does the summary.";
-    const later = `For later ones that were acknowledged without the work, repeat it with the time of each later backup:`;
-    return hintWith`${scope} ${later}\n  ${suggested`relight snapshots ${stream}`}\n`;
+    return (
+      "This undo and its summary cover only the jobs that were queued at that time.\n" +
+      "After a bad deploy, choose a time before the deploy. Jobs that arrived and were\n" +
+      "acknowledged during it may be in no backup. To be able to replay every job, use\n" +
+      'limits retention with max_age: see "Keep every job" in docs/work-queues.md.\n'
+    );
   }
   const [consumer] = expected.consumers;
   if (consumer === undefined || result.status !== "skipped") return undefined;

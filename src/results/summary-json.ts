@@ -19,6 +19,7 @@ import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
 import type { Accident } from "../restore/choose/accident.ts";
 import type { ConsumerAccident } from "../restore/choose/consumer-accident.ts";
+import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
 import type { Change } from "../web/server/changes/change-log.ts";
@@ -72,6 +73,10 @@ interface Summaries {
       /** The consumers that have lost their positions. With `--consumer`: the one that is put back. */
       readonly consumers?: readonly ConsumerAccident[] | undefined;
       readonly streams: readonly RestoreResultJson[];
+      /** Set if the named queue was left unchanged because no purge is proven. The exit code is then 3. */
+      readonly unproven?: UnprovenRemoval | undefined;
+      /** Without a stream: how many queues lack messages that may have been finished or purged. */
+      readonly unverified_queues?: number | undefined;
       /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
       readonly cancelled?:
         | { readonly was_begun: boolean; readonly faults: readonly Fault[]; readonly notes: readonly string[] }

@@ -78,12 +78,8 @@ describe("the comparison of two states of a stream", () => {
     assert.equal(lossOf(81, { max_msgs: 50 }), "messages-lost");
   });
 
-  it("judges a queue only by its consumers, and asks them for what no limit explains", () => {
-    const queue = { retention: "workqueue", max_msgs: 50 } as const;
-    assert.equal(lossOf(81, queue), undefined);
-    assert.equal(lossOf(81, queue, { wereConsumed: () => false }), "messages-lost");
-    assert.equal(lossOf(81, queue, { wereConsumed: ({ first, count }) => first === 51 && count === 30 }), undefined);
-    assert.equal(lossOf(81, {}, { wereConsumed: () => true }), "messages-lost");
+  it("leaves the messages of a queue to the counter rule", () => {
+    assert.equal(lossOf(81, { retention: "workqueue", max_msgs: 50 }), undefined);
   });
 });
 

@@ -1,8 +1,6 @@
-import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isMqttStream, MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { oldest } from "../../source/apply-limits.ts";
 import { evicted, type RunClock } from "./evicted.ts";
 import { lacksRetained } from "./lacks-retained.ts";
 import { isLargeLoss } from "./loss-threshold.ts";
@@ -15,26 +13,19 @@ export interface LaterMessages {
   readonly times: RunClock;
   /** A few messages count too, although programs delete some every day. */
   readonly evenSmall?: boolean | undefined;
-  /**
-   * Whether the consumers of a queue explain the messages that are gone. `unseen`: how many came and went meanwhile.
-   * Without it, a queue lacks nothing.
-   */
-  readonly wereConsumed?: ((gone: SequenceRanges, unseen: number) => boolean) | undefined;
 }
 
-/** Whether more messages of a backup are gone than the stream's limits and consumers explain. Pure. */
-export function lacksMessages(known: StreamRecord, { stream, times, evenSmall, wereConsumed }: LaterMessages): boolean {
+/** Whether more messages of a backup are gone than the stream's limits explain. Always false for a queue. Pure. */
+export function lacksMessages(known: StreamRecord, { stream, times, evenSmall }: LaterMessages): boolean {
   const { config } = stream.info;
-  const byConsumers = isQueue(config) ? wereConsumed : undefined;
-  if (!byConsumers && [config, known.config].some(leavesNoTrace)) return false;
+  if ([config, known.config].some(leavesNoTrace)) return false;
   const change = changeOf(known, stream);
   if (config.name === MqttStream.retained) return lacksRetained(change, evenSmall);
   // The server deletes their entries when clients leave or finish an exchange, which looks like a purge.
   if (isMqttStream(config.name) && config.name !== MqttStream.messages) return false;
-  const { gone, live, unseen } = change;
+  const { gone, live } = change;
   const byLimits = evicted(change, times);
   if (byLimits === gone.count) return false;
-  if (byConsumers) return !byConsumers(gone.difference(oldest(gone, byLimits)), unseen);
   const mayDelete = !(config.deny_delete && config.deny_purge);
   // Only certain losses are counted, which may be a small part of a purge.
   const isHalved = live.count < known.live.count / 2 && live.countUpTo(known.through) === 0;

@@ -7,6 +7,7 @@ import { suggested } from "../../hints/shell-command.ts";
 import { type Accident, accidentText, isLaterLimit, locateFiles } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import { type ConsumerAccident, consumerAccidentText } from "../../restore/choose/consumer-accident.ts";
+import type { UnprovenRemoval } from "../../restore/choose/queue-purges.ts";
 import { lossReportOf } from "../../restore/job/restore-result.ts";
 import type { CancelledUndo } from "../../restore/merge/cancel-undo.ts";
 import { fewMerges } from "../../restore/merge/report/many-merges.ts";
@@ -21,6 +22,7 @@ import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
 import { routeJson } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
+import { printUnprovenRemoval } from "./unproven-removal.ts";
 
 interface StreamAccidents {
   /** What a command has to call the stream. */
@@ -37,6 +39,8 @@ export interface ListedAccidents {
   readonly failedAccounts: readonly FailedAccount[];
   /** The streams that do not respond. */
   readonly unchecked: readonly string[];
+  /** How many queues lack messages that may have been finished or purged. */
+  readonly unverifiedQueues: number;
   readonly exitCode: ExitCode;
 }
 
@@ -59,7 +63,9 @@ export interface UndoneStream extends StreamAccidents {
   readonly refusal: RelightError | undefined;
   readonly nextTry: NextTry | undefined;
   /** After an undo to a time: how consumers get the messages since then again. */
-  readonly replay: Hint | undefined;
+  readonly replay: Hint | string | undefined;
+  /** Set if nothing was changed because no purge of the queue is proven. */
+  readonly unproven: UnprovenRemoval | undefined;
   readonly exitCode: ExitCode;
 }
 
@@ -85,6 +91,7 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
     if (result.kind === "listed") {
       printListed(result);
       printConsumers(result.consumers);
+      printUnverifiedQueues(result.unverifiedQueues);
     } else if (result.kind === "undone") printUndone(result);
     else printCancelled(result);
   },
@@ -100,12 +107,14 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
 
 function undoJson(result: UndoResult) {
   if (result.kind === "undone") {
-    const { accidents, consumers, results } = result;
-    return { accidents, consumers, streams: results.map(restoreResultJson), ...lossSummaryJson(lossReportOf(results)) };
+    const { accidents, consumers, results, unproven } = result;
+    const streams = results.map(restoreResultJson);
+    return { accidents, consumers, streams, unproven, ...lossSummaryJson(lossReportOf(results)) };
   }
   if (result.kind === "listed") {
     const consumers = result.consumers.map(({ accident }) => accident);
-    return { accidents: result.streams.flatMap(({ accidents }) => accidents), consumers, streams: [] };
+    const accidents = result.streams.flatMap((stream) => stream.accidents);
+    return { accidents, consumers, streams: [], unverified_queues: result.unverifiedQueues || undefined };
   }
   const { wasBegun, faults, notes } = result;
   return { accidents: [], streams: [], cancelled: { was_begun: wasBegun, faults, notes } };
@@ -123,10 +132,12 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
     printText(`  ${line}\n`);
 }
 
-function printListed({ streams: listed, consumers, failedAccounts, unchecked }: ListedAccidents): void {
+function printListed(result: ListedAccidents): void {
+  const { streams: listed, consumers, failedAccounts, unchecked, unverifiedQueues } = result;
   const isComplete = failedAccounts.length + unchecked.length === 0;
   if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
-  else if (listed.length + consumers.length === 0) printText("No stream has lost anything that a backup has.\n");
+  else if (listed.length + consumers.length === 0)
+    printText(unverifiedQueues > 0 ? "No losses were detected.\n" : "No stream has lost anything that a backup has.\n");
   if (unchecked.length > 0) printText(`Not checked (no response): ${shortNameList(unchecked)}\n`);
   const { notLoaded = [], streams = [] } = Object.groupBy(listed, ({ accidents }) =>
     accidents[0]?.kind === "failed-to-load" ? "notLoaded" : "streams",
@@ -144,6 +155,12 @@ function printListed({ streams: listed, consumers, failedAccounts, unchecked }: 
   const more = countText(streams.length - shown.length, "more stream");
   const command = suggested`relight restore latest --if-exists merge`;
   printText(suggest(hintWith`${more} have lost data, which ${Flag.json} lists. For all of them:\n  ${command}\n`));
+}
+
+function printUnverifiedQueues(count: number): void {
+  if (count === 0) return;
+  printText(`Cannot rule out a purge in ${countText(count, "queue")}: purged jobs can look like finished ones.\n`);
+  printText(`If you suspect one, run this command with the queue's name and ${Flag.dryRun}.\n`);
 }
 
 function printNotLoaded(streams: readonly StreamAccidents[]): void {
@@ -173,7 +190,8 @@ function printUndone(undone: UndoneStream): void {
   if (undone.nextTry) printNextTry(undone.name, undone.nextTry);
   if (undone.replay) printText(suggest(undone.replay));
   if (undone.refusal) reportError(undone.refusal);
-  printLossSummary(lossReportOf(undone.results));
+  if (undone.unproven) printUnprovenRemoval(undone.name, undone.unproven);
+  else printLossSummary(lossReportOf(undone.results));
   printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
 }
 
@@ -186,7 +204,7 @@ function printEarlier({ name, accidents }: StreamAccidents): void {
   for (const one of accidents.slice(1)) {
     const hint = isLaterLimit(one, accidents)
       ? hintWith`Later, ${accidentText(one)}. If that was not meant, undo again:\n  ${suggested`relight undo ${name}`}\n`
-      : hintWith`Earlier, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --at ${one.backup}`}\n`;
+      : hintWith`${one.backup > (accidents[0]?.backup ?? "") ? "Later" : "Earlier"}, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --at ${one.backup}`}\n`;
     printText(suggest(hint));
   }
 }

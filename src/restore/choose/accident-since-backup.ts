@@ -2,18 +2,15 @@ import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { isMadeBy, isSuperseded, isUndone, type RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
-import { lostCountOfDeliveries } from "../merge/were-consumed.ts";
-import { reportedConsumers } from "../swap/find-led.ts";
 import { accident, type FoundAccident } from "./accident.ts";
 import { countLiveKeys } from "./deleted-keys.ts";
-import { type LaterStream, lossBetween, showsPurge } from "./loss-between.ts";
+import { type LaterStream, lossBetween } from "./loss-between.ts";
 import type { Span } from "./losses-in-log.ts";
 import { massDeletionAccident } from "./mass-deletion.ts";
 import { lastStates, type Search, snapshotOf } from "./search.ts";
@@ -27,7 +24,6 @@ export async function accidentSinceBackup(
 ): Promise<FoundAccident | undefined> {
   if (!info) return accident("vanished", last, await lastStates(search, last));
   const known = await search.repository.readRecord(last.record);
-  const isQueue = removesAcknowledged(info.config);
   const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
   // A follower has the deletions too, so they are counted from the backup that it builds on.
   const base = isBucketName(last.stream) ? await snapshotOf(search, last) : undefined;
@@ -48,9 +44,8 @@ export async function accidentSinceBackup(
   const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isSettled;
   const deletion = mayHaveDeletions && (await massDeletionAccident(search, { last, base, info, count }, evenSmall));
   if (deletion) return deletion;
-  if (kind) return withDoubt(search, accident(kind, last, await lastStates(search, last)), known, later);
-  if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
-    return undefined;
+  if (kind) return accident(kind, last, await lastStates(search, last));
+  if (!last.record.followed || !evenSmall || (restored?.at ?? "") > last.record.followed.since) return undefined;
   // The follower has gone on after such a loss, so its last state does not show it.
   return await accidentWithin(search, { ...(await snapshotOf(search, last)), later }, true);
 }
@@ -64,11 +59,9 @@ export async function lookAtLive(
 ): Promise<LaterStream> {
   const now = (): string => currentDate().toISOString();
   const exact = await exactState(search.session, { info, takenAt: now() }, { known, now });
-  // After the messages: each that is gone by then has been delivered by now.
-  const consumers = removesAcknowledged(info.config) ? await reportedConsumers(search.session, info) : [];
   const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
   const isRestored = restored !== undefined && isMadeBy(restored, info.created, known.created);
-  return { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
+  return { info: exact?.info ?? info, live: exact?.live, at: now(), isRestored };
 }
 
 /** The loss in a span, with the followed states just before it. `isLast`: its log is searched at any age. */
@@ -77,20 +70,10 @@ export async function accidentWithin(search: Search, span: Span, isLast = false)
   const kind = lossBetween(record, later, true);
   const followed =
     kind && kind !== "messages-lost" ? [] : await search.log.statesBefore(span, isLast || kind !== undefined);
-  // An older state of a queue would bring back what was consumed since.
-  const isQueue = removesAcknowledged(record.config);
-  const entries = [...(kind && !(isQueue && followed.length > 0) ? [entry] : []), ...followed];
+  const entries = [...(kind ? [entry] : []), ...followed];
   const newest = entries.at(-1);
   const states = entries.map((one) => ({ entry: one }));
-  return newest && withDoubt(search, accident(kind ?? "messages-lost", newest, states), record, later);
-}
-
-/** Marks the loss of a queue's messages that its workers may explain. */
-function withDoubt({ restores }: Search, found: FoundAccident, known: StreamRecord, later: LaterStream): FoundAccident {
-  if (found.kind !== "purged" || !removesAcknowledged(later.info.config) || showsPurge(known, later)) return found;
-  // A consumer that an undo has put back may count from 0.
-  const restored = restores.findLast((one) => keyOf(one) === keyOf(found) && !one.movedConsumers);
-  return lostCountOfDeliveries(known.consumers, later.consumers, restored?.at) ? { ...found, isUnclear: true } : found;
+  return newest && accident(kind ?? "messages-lost", newest, states);
 }
 
 /** A loss after a restore that no backup has followed. `isSame`: nobody has created the stream again since. */

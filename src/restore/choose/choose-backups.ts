@@ -20,11 +20,12 @@ import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import { findLed } from "../swap/find-led.ts";
-import { type Accident, inTimeOrder, isBetweenBackups, isLaterLimit, toldAccident } from "./accident.ts";
+import { type Accident, inTimeOrder, isLaterLimit, toldAccident } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
+import type { UnprovenRemoval } from "./queue-purges.ts";
 
 /** What somebody wants back from a repository, in one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"> {
@@ -56,6 +57,8 @@ export interface ChosenBackups {
   readonly states: readonly StreamState[];
   /** What an undo has found, the last one first. It undoes only that one. */
   readonly accidents: readonly Accident[];
+  /** Set if an undo has found no accident in a queue, and cannot rule out a purge. */
+  readonly unproven?: UnprovenRemoval | undefined;
   readonly consumerAccident?: ConsumerAccident | undefined;
   readonly choices: Pick<Choices, "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits">;
 }
@@ -80,12 +83,15 @@ export async function chooseBackups(
   const plain: ChosenBackups = { request, selected, states, accidents: [], choices: {} };
   if (request.purpose === "undo") return await chooseForUndo(repository, session, plain);
   if (request.purpose === "restore") return plain;
-  return { ...plain, states: await statesToMerge(repository, session, states, isLatestMerge(request)) };
+  return {
+    ...plain,
+    states: await (isLatestMerge(request) ? withLosses : withLeftByRepair)(repository, session, states),
+  };
 }
 
 /**
- * What a merge of the selected states reads, in one account or in a whole site. `isLatest`: nobody has named a snapshot
- * or a time. Throws the repository's read errors, and those of the API.
+ * What a merge of the selected states reads in a whole site. It sends no request. `isLatest`: nobody has named a
+ * snapshot or a time. Throws the repository's read errors.
  */
 export const statesToMerge = (
   repository: Repository,
@@ -93,7 +99,9 @@ export const statesToMerge = (
   states: readonly StreamState[],
   isLatest: boolean,
 ): Promise<readonly StreamState[]> =>
-  (isLatest ? withLosses : withLeftByRepair)(repository, session as Session, states);
+  isLatest
+    ? withLosses(repository, session, states, { isOffline: true })
+    : withLeftByRepair(repository, session as Session, states);
 
 /**
  * The first half of {@link chooseBackups}, which asks no server. Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS,
@@ -155,13 +163,13 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
   }
   const newest = plain.states[0] as StreamState;
   const finder = await Accidents.open(repository, session);
-  const found = await finder.of(newest.entry);
+  const { accidents: found, unproven } = await finder.inspect(newest.entry);
   const [last] = found;
   const beforeLowerLimit = found.find((one) => isLaterLimit(one, found))?.backup;
   // States do not show every loss, so the messages have the last word.
   const states =
     last?.states.map((one) => ({ ...one, isBeforeLoss: true, beforeLowerLimit })) ??
-    (await finder.latestStates(newest));
+    (await finder.latestStates(newest)).map((state) => (unproven ? { ...state, unclear: unproven } : state));
   // Of a key, the newest entry counts, also if it is a deletion after the loss.
   const isNewestWanted =
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
@@ -169,9 +177,9 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
     ...plain,
     states: isNewestWanted ? [...states, newest] : states,
     accidents: found.map(toldAccident),
+    unproven,
     choices: {
       bucket,
-      evenIfConsumed: isBetweenBackups(last, newest.entry),
       endsLoss: last !== undefined,
       limits: last?.limits,
     },

@@ -2,9 +2,11 @@ import { possibleLoadFailures } from "../../backup/loss/possible-load-failures.t
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { findStreamServer } from "../../jetstream/stream-server.ts";
+import { marginMs } from "../../repository/log/change.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
@@ -29,31 +31,25 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { findLed } from "../swap/find-led.ts";
-import {
-  accident,
-  type FoundAccident,
-  inTimeOrder,
-  isBetweenBackups,
-  isLaterLimit,
-  isNoted,
-  isSameStart,
-} from "./accident.ts";
+import { accident, type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
 import { accidentSinceBackup } from "./accident-since-backup.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents } from "./earlier-accidents.ts";
 import { formerPositions } from "./former-positions.ts";
 import { limitAccident } from "./limit-accident.ts";
 import { LossesInLog } from "./losses-in-log.ts";
+import { findQueuePurges, type QueueFindings, type QueueSearch, type UnprovenRemoval } from "./queue-purges.ts";
 import { withRestoredParts } from "./restored-parts.ts";
 import { lastStates, type Search } from "./search.ts";
 import { unreportedAccident } from "./unreported-accident.ts";
 
 const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
 
-/** How many snapshots are searched for the unreported loss of each of many streams. */
-const searchedForMany = 50;
+/** How far the search for unreported losses goes, for a stream that the operator has named and for each of many. */
+const namedSearch: QueueSearch = { maxSnapshots: 300, isNamed: true };
+const bulkSearch: QueueSearch = { maxSnapshots: 50, isNamed: false };
 
-/** Finds the accidents of one account's streams. It reads no messages. Methods throw the errors of repository and API. */
+/** Finds the accidents of one account's streams. Methods throw the errors of repository and API. */
 export class Accidents {
   readonly #search: Search;
   readonly #unfinished: ReadonlyMap<string, MergeNote>;
@@ -85,6 +81,8 @@ export class Accidents {
     readonly consumers: readonly ConsumerAccident[];
     /** The streams that do not respond, and so could not be checked. */
     readonly unchecked: readonly string[];
+    /** How many queues without an accident lack messages that may have been finished or purged. */
+    readonly unverifiedQueues: number;
   }> {
     const { api } = this.#search.session;
     const [account, entries, { streams, missing }] = await Promise.all([
@@ -100,13 +98,14 @@ export class Accidents {
     const found = readAhead(own, 8, async (entry) => {
       const info = infos.get(entry.stream);
       const losses = await this.#of(entry, info, followed);
-      const purge = info && losses.length === 0 ? await this.#queuePurge(entry) : undefined;
+      const queue = info && losses.length === 0 ? await this.#checkQueue(entry, info, bulkSearch) : undefined;
       const lowered = await limitAccident(this.#search, entry, info, { isListed: true });
       // The undo of a stream that has lost its sequences places its consumers too.
       const former =
         info && !losses.some(changesSequences) ? await formerPositions(this.#search, entry, info, true) : [];
-      const streams = withLimit(purge && !purge.isUnclear ? [purge] : losses, lowered);
-      return { streams, consumers: consumerAccidents(entry, former) };
+      const streams = withLimit(queue?.purges ?? losses, lowered);
+      const isUnverified = streams.length === 0 && queue?.unproven !== undefined;
+      return { streams, consumers: consumerAccidents(entry, former), isUnverified };
     });
     const all = await Array.fromAsync(found);
     const absent = own.filter(({ stream }) => !infos.has(stream));
@@ -118,6 +117,7 @@ export class Accidents {
       streams: accidents,
       consumers: all.flatMap(({ consumers }) => consumers),
       unchecked: missing.filter(isMeant),
+      unverifiedQueues: all.filter(({ isUnverified }) => isUnverified).length,
     };
   }
 
@@ -140,15 +140,31 @@ export class Accidents {
    * counts too. `last`: its last backup.
    */
   async of(last: StreamEntry): Promise<readonly FoundAccident[]> {
+    return (await this.inspect(last)).accidents;
+  }
+
+  /** Like {@link of}. If a queue has no accident, `unproven` says whether it may have had one. */
+  async inspect(
+    last: StreamEntry,
+  ): Promise<{ readonly accidents: readonly FoundAccident[]; readonly unproven?: UnprovenRemoval | undefined }> {
     const info = await findLed(this.#search.session, last.stream);
     const found = await this.#withLoadFailures(await this.#of(last, info), info ? [] : [last]);
-    // The command in an alarm must undo that loss, and not a limit that may be meant.
-    if (found.length > 0) return withLimit(found, await limitAccident(this.#search, last, info));
-    const small =
-      (await accidentSinceBackup(this.#search, last, info, true)) ??
-      (await unreportedAccident(this.#search, last, info));
     const lowered = await limitAccident(this.#search, last, info);
-    return [small, lowered].filter((one) => one !== undefined).sort((a, b) => b.backup.localeCompare(a.backup));
+    if (found.length > 0) {
+      const { purges = [] } = found.some(changesSequences) ? {} : await this.#checkQueue(last, info, bulkSearch);
+      // The command in an alarm must undo that loss, and not a limit that may be meant.
+      return { accidents: withLimit([...found, ...withoutReported(purges, found)], lowered) };
+    }
+    const { purges, unproven } = await this.#checkQueue(last, info, namedSearch);
+    const small =
+      purges.length > 0
+        ? undefined
+        : ((await accidentSinceBackup(this.#search, last, info, true)) ??
+          (await unreportedAccident(this.#search, last, namedSearch.maxSnapshots)));
+    const accidents = [...purges, small, lowered].filter((one) => one !== undefined);
+    return accidents.length > 0
+      ? { accidents: accidents.sort((a, b) => b.backup.localeCompare(a.backup)) }
+      : { accidents, unproven };
   }
 
   /**
@@ -175,21 +191,30 @@ export class Accidents {
     return this.#search.since(last).length > 0;
   }
 
-  /** All that `latest` means for a merge, oldest first: also the last backup before each loss that is not undone. */
-  async latestStates(state: StreamState): Promise<readonly StreamState[]> {
+  /**
+   * All that `latest` means for a merge, oldest first: also the last backup before each loss that is not undone, and
+   * before the last proven purge of a queue. `isOffline`: it sends no request, and so may miss a purge.
+   */
+  async latestStates(state: StreamState, { isOffline = false } = {}): Promise<readonly StreamState[]> {
     const last = state.entry;
-    const open = (await this.stillOpen(last)).toReversed().flatMap(({ states }) => states);
-    const own = open.find(({ entry }) => entry === last);
+    const losses = await this.stillOpen(last);
+    const { config } = await this.#search.repository.readRecord(last.record);
+    const isQueue = removesAcknowledged(config) && !isOffline;
+    const info = isQueue ? await findLed(this.#search.session, last.stream) : undefined;
+    const { purges, unproven } = await this.#checkQueue(last, info, bulkSearch);
+    const [purge, earlierPurge] = withoutReported(purges, losses);
+    const open = [...losses.toReversed(), ...(purge ? [purge] : [])].flatMap(({ states }) => states);
+    const own = open.find(({ entry }) => entry.takenAt === last.takenAt);
     const isLost = own !== undefined || (last.vanishedAt !== null && !isUndone(this.#search.since(last), last));
-    const purge = await this.#queuePurge(last);
-    const unclear = purge?.isUnclear && { backup: purge.backup };
+    const unclearBackup = (earlierPurge ?? (open.length === 0 ? unproven : undefined))?.backup;
     const states = [
       ...open.flatMap((one) => (one === own ? [] : { ...one, isBeforeLoss: true })),
-      ...(purge && !unclear ? purge.states : []),
       ...(await lastStates(this.#search, last)).slice(0, -1),
-      { ...state, ...own, ...(isLost && { isBeforeLoss: true }), ...(unclear && { unclear }) },
+      { ...state, ...own, ...(isLost && { isBeforeLoss: true }) },
     ];
-    return states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
+    return states
+      .map((one) => (unclearBackup ? { ...one, unclear: { backup: unclearBackup } } : one))
+      .sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
   }
 
   /**
@@ -234,16 +259,10 @@ export class Accidents {
     });
   }
 
-  /** No backup reports the purge of a work queue or an interest stream. */
-  async #queuePurge(last: StreamEntry): Promise<FoundAccident | undefined> {
-    const { retention = "limits" } = (await this.#search.repository.readRecord(last.record)).config;
-    if (retention === "limits") return undefined;
-    const info = last.record.followed && (await findLed(this.#search.session, last.stream));
-    const recent = info && (await accidentSinceBackup(this.#search, last, info, false));
-    const found = isBetweenBackups(recent, last)
-      ? recent
-      : await unreportedAccident(this.#search, last, info, searchedForMany);
-    return found?.kind === "purged" ? found : undefined;
+  /** Without an audit event, no backup reports the purge of a work queue or an interest stream. */
+  async #checkQueue(last: StreamEntry, info: StreamInfo | undefined, options: QueueSearch): Promise<QueueFindings> {
+    const { config } = info ?? (await this.#search.repository.readRecord(last.record));
+    return removesAcknowledged(config) ? await findQueuePurges(this.#search, last, info, options) : { purges: [] };
   }
 
   async #of(last: StreamEntry, info: StreamInfo | undefined, followed?: Followed): Promise<FoundAccident[]> {
@@ -270,6 +289,16 @@ export class Accidents {
   }
 }
 
+/** The counters also prove a purge that an audit event has reported, though maybe after a neighbouring followed state. */
+function withoutReported(
+  purges: readonly FoundAccident[],
+  reported: readonly FoundAccident[],
+): readonly FoundAccident[] {
+  const isSamePurge = (purge: FoundAccident, loss: FoundAccident): boolean =>
+    isSameStart(purge, loss) || Math.abs(Date.parse(purge.backup) - Date.parse(loss.backup)) <= marginMs;
+  return purges.filter((purge) => !reported.some((loss) => isSamePurge(purge, loss)));
+}
+
 /**
  * A lowered limit comes after the others, unless it is what a killed undo was about. One that a person has raised again
  * is undone together with the loss before it, whose messages could otherwise take its sequences.
@@ -286,14 +315,15 @@ function withLimit(found: readonly FoundAccident[], lowered: FoundAccident | und
 }
 
 /**
- * The last backups of streams, each after those from before its losses. It sends no request, so `session` may be
- * that of any account of the site. Throws the repository's read errors.
+ * The last backups of streams, each after those from before its losses. With `isOffline` it sends no request, so
+ * `session` may be that of any account of the site. Throws the errors of the repository and the API.
  */
 export async function withLosses(
   repository: Repository,
   session: Pick<Session, "api">,
   latest: readonly StreamState[],
+  options: { readonly isOffline?: boolean } = {},
 ): Promise<StreamState[]> {
   const accidents = await Accidents.open(repository, session as Session);
-  return (await Array.fromAsync(readAhead(latest, 16, (state) => accidents.latestStates(state)))).flat();
+  return (await Array.fromAsync(readAhead(latest, 16, (state) => accidents.latestStates(state, options)))).flat();
 }

@@ -1,7 +1,9 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import type { LossesInLog, Span } from "./losses-in-log.ts";
@@ -25,6 +27,24 @@ export async function snapshotOf(
   const record = await search.repository.readRecord(place);
   const own = { record: place, messages: record.live.count, lastSequence: record.through };
   return { record, entry: followed ? { ...last, ...own, takenAt: followed.since } : last };
+}
+
+/** The distinct backups of a stream in the last `maxSnapshots` snapshots. It starts with the one that `last` builds on. */
+export async function* backupsNewestFirst(
+  search: Pick<Search, "repository">,
+  last: StreamEntry,
+  maxSnapshots: number,
+): AsyncGenerator<Pick<Span, "entry" | "record">> {
+  const { repository } = search;
+  let later = await snapshotOf(search, last);
+  yield later;
+  const names = (await repository.snapshots()).filter(({ shard }) => isInShard(last, shard));
+  for (const name of names.slice(-maxSnapshots).reverse()) {
+    const entry = (await readUndamaged(repository, name))?.streams.find((stream) => keyOf(stream) === keyOf(last));
+    if (!entry || entry.takenAt >= later.entry.takenAt || isDeepStrictEqual(entry.record, later.entry.record)) continue;
+    later = { entry, record: await repository.readRecord(entry.record) };
+    yield later;
+  }
 }
 
 /** Until a backup follows a merge, the last backup has only what the stream had before it. */

@@ -130,7 +130,5 @@ function showsLoss(record: StreamRecord, info: StreamInfo): boolean {
   const { messages, first_seq: first, last_seq: last } = info.state;
   const isPurgeVisible = !removesAcknowledged(info.config) && (messages === 0 || !overwritesMessages(info.config));
   const live = isPurgeVisible ? SequenceRanges.from(messages > 0 ? [[first, last]] : []) : undefined;
-  return (
-    lossBetween(record, { info, live, consumers: [], at: currentDate().toISOString(), isRestored: false }) !== undefined
-  );
+  return lossBetween(record, { info, live, at: currentDate().toISOString(), isRestored: false }) !== undefined;
 }

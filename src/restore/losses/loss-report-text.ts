@@ -124,8 +124,8 @@ function inBackupSentences({
       return [`${amount} of the stream that was replaced`, `${toGet} in a separate stream`];
     case "unclear":
       return [
-        `${amount} in ${place}. A consumer was deleted or created again, so Relight cannot tell whether workers have finished these jobs`,
-        "If the jobs were lost, run",
+        `${amount} in ${place}. Relight cannot tell whether these jobs were finished or purged`,
+        "Only if the queue was purged, run",
       ];
     case "unchecked":
       return ["unknown, because Relight has not compared the stream with its backups", "To find out"];

@@ -188,13 +188,16 @@ function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {
   return [{ reason: "replaced", count: leaving?.messages ?? null, command }];
 }
 
-function unclear({ plan: { merge }, source: { state }, typedName }: StreamFacts): Part[] {
-  const sinceLast = state &&
-    merge?.isUnclear && { backup: state.chosenAt ?? state.entry.takenAt, count: merge.consumed };
-  const earlier = state?.unclear && { backup: state.unclear.backup, count: null };
-  return [sinceLast, earlier].flatMap((one) =>
-    one ? { reason: "unclear", ...one, command: suggested`relight undo ${typedName} --at ${one.backup}` } : [],
-  );
+/** Jobs that left a queue without proof of a purge. An earlier backup may have more of them than the one that was read. */
+function unclear(facts: StreamFacts): Part[] {
+  const { state } = facts.source;
+  const skipped = facts.plan.merge?.consumed ?? 0;
+  if (skipped === 0 && !state?.unclear) return [];
+  if (!state) return [{ reason: "unclear", count: skipped, command: restoreCommand(facts, null, "side-by-side") }];
+  const readBackup = state.chosenAt ?? state.entry.takenAt;
+  const backup = state.unclear?.backup ?? readBackup;
+  const count = backup === readBackup && skipped > 0 ? skipped : null;
+  return [{ reason: "unclear", backup, count, command: suggested`relight undo ${facts.typedName} --at ${backup}` }];
 }
 
 function unchecked(facts: StreamFacts): Part[] {

@@ -17,13 +17,13 @@ export interface MergeSituation {
   readonly isRestored: boolean;
   /** A backup has messages that the next one lacks. */
   readonly backupsShowLoss: boolean;
-  /** A person has said that messages were lost, or an append of them has begun. */
+  /** A loss is recorded or proven, the operator has named a time, or an append has begun. */
   readonly isLossTold: boolean;
   /** How many messages and consumers the backups have, and the stream lacks. */
   readonly lacking: { readonly messages: number; readonly consumers: number };
   /** The last sequence of the live stream is not below that of the backups. */
   readonly reachesBackups: boolean;
-  /** The stream is a queue, and the deliveries to its consumers explain all messages that it lacks. */
+  /** The stream is a queue, and the counters do not prove that the messages that it lacks were purged. */
   readonly seemsConsumed: boolean;
   /** Its messages have to follow the new sequences of an origin. */
   readonly followsOrigin: boolean;

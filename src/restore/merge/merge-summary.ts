@@ -19,7 +19,6 @@ import { withWaitingPulls } from "../plan/workers-in-use.ts";
 import { losesPosition } from "../send/publish/recreate-consumers.ts";
 import { foreignOriginWarnings } from "../swap/keep-at-origins.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { unseenAfter } from "./were-consumed.ts";
 
 interface Facts {
   readonly merge: Merge;
@@ -84,7 +83,7 @@ export function purgedUnseen(
   const { config } = live.info;
   const known = live.sequences.union(alignment.older.placeAll(older.sequences));
   const end = alignment.older.place(endBeforeLoss ?? older.lastSequence);
-  const unseen = unseenAfter(end, known, live.lastSequence);
+  const unseen = Math.max(0, live.lastSequence - end - known.above(end).count);
   if (unseen === 0) return 0;
   const beforeFirstNew = (known.above(end).first || live.lastSequence + 1) - 1 - end;
   const removesSingly = removesAcknowledged(config) || overwritesMessages(config) || config.allow_msg_ttl === true;

@@ -89,7 +89,7 @@ function planSwap(
             ...summary,
             consumers: [],
             ...(reset && { way: "reset", waiting: [], refusedSeconds: 0, roomBytes: 0 }),
-            ...(facts.isUnclear && { isUnclear: true }),
+            ...(consumed > 0 && { isUnclear: true }),
             ...(unfinished && { removedAgain: [] }),
           },
         };

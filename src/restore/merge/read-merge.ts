@@ -1,13 +1,11 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
-import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { type Holder, holderOf, isUnfilled } from "../../jetstream/holder.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { leftoverText } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -29,12 +27,11 @@ import { planOutdated } from "../swap/swap-errors.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
 import { type PlannedMoves, readMoves } from "./consumers/read-moves.ts";
 import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
-import { onlyConsumed, withoutFinishedJobs } from "./finished-since.ts";
 import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
+import { mayRerunJobs, withoutBackupAfterLoss } from "./queue-merge.ts";
 import type { Relatives } from "./relatives.ts";
-import { lostCountOfDeliveries } from "./were-consumed.ts";
 import { withSaved } from "./with-saved.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {
@@ -76,8 +73,6 @@ export interface MergeFacts {
   >;
   /** The server restores the stream by publishing, which gives its messages new times. */
   readonly isPublished: boolean;
-  /** The stream is a queue, and nothing tells whether the jobs that it lacks were finished. */
-  readonly isUnclear: boolean;
   /** The live sequences show what no backup has. They do not after a restore of a part, nor against an earlier backup. */
   readonly showsUnseen: boolean;
   /** A restore has left out what the stream lacks, so nobody has deleted that. */
@@ -164,7 +159,11 @@ export async function readMerge(
     note: unfinished && { hasSaved, hasProven: unfinished.isFinishedElsewhere === true || isProven },
     isRestored,
     backupsShowLoss: steps.endBeforeLoss !== undefined,
-    isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun || isPartlyRestored,
+    isLossTold:
+      Boolean(options.evenIfConsumed) ||
+      states.some(({ isBeforeLoss }) => isBeforeLoss) ||
+      isAppendBegun ||
+      isPartlyRestored,
     lacking: { messages: found.returning.count, consumers: found.comingBack.size + absent.length },
     movesConsumers: moved?.way === "swap",
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
@@ -173,15 +172,10 @@ export async function readMerge(
     isDeaf: live !== undefined && holder.stage !== undefined && (await isDeaf(session, live.info)),
     isBucket: !ownConfig.mirror && bucketKind(ownConfig) !== undefined,
   };
-  const since = {
-    before: comparableConsumers(older, live, { lastBackup: backups.at(-1), isRestored, isPublished }),
-    restoredUpTo: (isRestored && lastRestore?.lastSequence) || 0,
-  };
-  const seemsConsumed = live !== undefined && mayBeConsumed(seen) && (await onlyConsumed(session, found, live, since));
-  const isInDoubt =
-    !seemsConsumed && mayBeConsumed(seen) && !options.endsLoss && !states.some((one) => one.isBeforeLoss);
-  const isUnclear = isInDoubt && live !== undefined && (await cannotTell(found, live, backups.at(-1), lastRestore?.at));
-  const situation = { ...seen, seemsConsumed: seemsConsumed || isUnclear };
+  const evidence = { backup: backups.at(-1), restoredAt: lastRestore?.at };
+  const seemsConsumed =
+    live !== undefined && mayBeConsumed(seen) && (await mayRerunJobs(session, found, live, evidence));
+  const situation = { ...seen, seemsConsumed };
   // The test of a permission is refused on purpose, so only a swap is worth it.
   const isSwapped = live !== undefined && decideMerge(situation).work === "swap";
   const warnings = {
@@ -202,7 +196,6 @@ export async function readMerge(
     config,
     steps,
     isPublished,
-    isUnclear,
     showsUnseen: !isPartlyRestored && states.at(-1)?.chosenAt === undefined,
     isPartlyRestored,
     hasReceipts,
@@ -252,7 +245,7 @@ async function readOlder(
   >,
   { signal, cut, keepOrder: isAsked }: PlanMergeOptions,
 ): Promise<Older> {
-  const given = await withoutFinishedJobs(session, all, { live, unfinished, signal });
+  const given = await withoutBackupAfterLoss(all, live, unfinished, signal);
   // A note names a backup, but does not say why that was chosen.
   const noted = (unfinished?.backups ?? []).map(
     (one) => given.find(({ location }) => location === one.location) ?? one,
@@ -302,22 +295,6 @@ function ownConfigOf(
   return withoutAside(unfinished?.config ?? plannedConfig ?? guessed);
 }
 
-/** The backup's consumers, without those that a restore has created again: they count their deliveries from 0. Pure. */
-function comparableConsumers(
-  older: History,
-  live: LiveHistory | undefined,
-  {
-    lastBackup,
-    isRestored,
-    isPublished,
-  }: { readonly lastBackup: BackupSource | undefined; readonly isRestored: boolean; readonly isPublished: boolean },
-): readonly ConsumerFacts[] {
-  const takenAt = Date.parse(lastBackup instanceof RepositorySource ? lastBackup.state.entry.takenAt : "");
-  const isCreatedAgain = ({ name }: ConsumerFacts): boolean =>
-    isPublished || Date.parse(live?.reported.find((one) => one.name === name)?.created ?? "") > takenAt;
-  return older.consumers.map(consumerFacts).filter((one) => !isRestored || !isCreatedAgain(one));
-}
-
 /** Only a repository records when a backup was taken. Elsewhere, the time of the last message is a lower bound. Pure. */
 function consumersCreatedSince(
   backup: BackupSource | undefined,
@@ -330,16 +307,3 @@ function consumersCreatedSince(
 }
 
 const consumerNames = ({ consumers }: History): string[] => consumers.map(({ name }) => name);
-
-/** Only a repository has an undo, with which a person can say that the jobs were purged. */
-async function cannotTell(
-  { alignment, returning }: Merge,
-  live: LiveHistory,
-  lastBackup: BackupSource | undefined,
-  restoredAt: string | undefined,
-): Promise<boolean> {
-  const lacksJobs = alignment.relation === "continued" && removesAcknowledged(live.info.config) && returning.count > 0;
-  if (!lacksJobs || !(lastBackup instanceof RepositorySource)) return false;
-  const { consumers } = await lastBackup.repository.readRecord(lastBackup.state.entry.record);
-  return lostCountOfDeliveries(consumers, live.reported, restoredAt);
-}

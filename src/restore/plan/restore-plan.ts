@@ -167,9 +167,9 @@ export interface MergePlan {
   readonly renumbered: (MessageSpan & { readonly by: number }) | null;
   /** How many messages came after the backup, and are gone. Null: that cannot be known. */
   readonly inNoBackup: number | null;
-  /** Messages of a work queue or an interest stream that do not come back, because its consumers have had them. */
+  /** Messages of a work queue or an interest stream that are not restored, because its consumers may have finished them. */
   readonly consumed: number;
-  /** Nothing tells whether they have had them, because a consumer was deleted or created again. */
+  /** Set with `consumed`: Relight cannot tell whether those messages were finished or purged. */
   readonly isUnclear?: true | undefined;
   readonly removedAgain: readonly RemovedAgain[];
   /** Ephemeral ones that get nothing are left out. */

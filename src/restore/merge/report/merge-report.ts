@@ -214,18 +214,14 @@ const limitTexts: Readonly<Record<string, string>> = {
   max_msgs_per_subject: "max_msgs_per_subject or a newer rollup",
 };
 
-function leftOutLines({ removedAgain, inNoBackup, consumed, isUnclear, leftOut }: MergePlan): string[] {
+function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
   return [
     ...leftOut.map((one) => leftOutTexts[one.why](one)),
     ...removedAgain.map((one) => {
       const limit = limitTexts[one.limit] ?? one.limit;
       return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;
     }),
-    ...(consumed > 0
-      ? [
-          `Left out: ${countText(consumed, "message")} that its consumers ${isUnclear ? "may" : "seem to"} have acknowledged. If they were purged, an undo with ${Flag.at} brings them back.`,
-        ]
-      : []),
+    ...(consumed > 0 ? [`Skipped ${countText(consumed, "message")} that may have been finished or purged.`] : []),
     ...(inNoBackup
       ? [`Lost: ${countText(inNoBackup, "message")} that came after the backup and before the loss.`]
       : []),

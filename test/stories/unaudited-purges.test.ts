@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { answer, fetchAvailable, fetchMessages } from "../support/pull.ts";
+import { createConsumer, purgeStream } from "../support/stream-setup.ts";
+import { testedVersions, widens } from "../support/tested-versions.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+for (const version of testedVersions(["2.15"], "2.10")) {
+  describe(`a queue without audit events, on ${version}`, () => {
+    let stage: UndoStage;
+    beforeEach(async () => {
+      stage = await UndoStage.start({ version });
+    });
+    afterEach(() => stage[Symbol.asyncDispose]());
+
+    async function createQueue(name: string, config: object = {}, subjects: readonly string[] = []): Promise<void> {
+      await stage.create(name, { retention: "workqueue", ...config });
+      const consumers = subjects.map((subject) => ({ durable_name: subject, filter_subject: `${name}.${subject}` }));
+      for (const consumer of subjects.length > 0 ? consumers : [{ durable_name: "worker" }])
+        await createConsumer(stage.nc, name, { ...consumer, ack_wait: 3_600e9 });
+    }
+    const work = async (stream: string, jobs: number, consumer = "worker"): Promise<void> =>
+      answer(stage.nc, await fetchMessages(stage.nc, stream, consumer, jobs));
+    async function summaryOf(code: number, ...words: readonly string[]) {
+      const run = await stage.run(...words, "--json");
+      assert.equal(run.code, code, run.said);
+      return JSON.parse(run.stdout.trim().split("\n").at(-1) ?? "");
+    }
+    const listedStreams = async (): Promise<string[]> =>
+      (await summaryOf(0, "undo")).accidents.map(({ stream }: { stream: string }) => stream).sort();
+
+    it("MG-07: restores a proven purge, and asks for a time if the purged jobs were waiting for a retry", async () => {
+      for (const name of ["PURGED", "RETRIED", "HEALTHY"]) await createQueue(name);
+      const [purged, retried, healthy] = [
+        await stage.publish("PURGED.a", "job", 40),
+        await stage.publish("RETRIED.a", "job", 40),
+        await stage.publish("HEALTHY.a", "job", 40),
+      ];
+      await work("PURGED", 10);
+      await fetchMessages(stage.nc, "RETRIED", "worker", 40);
+      await stage.expect(0, "backup");
+      await work("HEALTHY", 30);
+      for (const name of ["PURGED", "RETRIED"]) await purgeStream(stage.nc, name);
+      const newer = await stage.publish("PURGED.a", "new", 5);
+      await stage.expect(0, "backup");
+      await work("PURGED", 3);
+
+      const list = await stage.expect(0, "undo");
+      assert.match(list, /relight undo PURGED.*Cannot rule out a purge in 2 queues/s);
+      assert.doesNotMatch(list, /HEALTHY|RETRIED/);
+
+      const merge = await summaryOf(0, "restore", "latest", "--if-exists", "merge", "--yes");
+      assert.deepEqual(await stage.texts("PURGED"), [...purged.slice(10), ...newer.slice(3)]);
+      assert.deepEqual(await stage.texts("HEALTHY"), healthy.slice(30));
+      const leftInBackup: { stream: string; reason: string }[] = merge.loss_report.only_in_backup;
+      assert.equal(leftInBackup.find(({ stream }) => stream === "RETRIED")?.reason, "unclear");
+
+      const question = await stage.expect(3, "undo", "RETRIED", "--yes");
+      assert.match(question, /Cannot tell whether RETRIED was purged.*UTC +40\n.*UTC +0\n/s);
+      assert.deepEqual(await stage.texts("RETRIED"), []);
+      await stage.expect(0, "undo", "RETRIED", "--yes", "--at", /--at (\S+)/.exec(question)?.[1] ?? "");
+      assert.deepEqual(await stage.texts("RETRIED"), retried);
+    });
+
+    it("proves a purge by subject, also with filtered consumers and after later backups", widens, async () => {
+      const queues = { WORK: [], FILTERED: ["a", "b"], INTEREST: ["a", "b"] };
+      const expected = new Map<string, string[]>();
+      for (const [name, subjects] of Object.entries(queues)) {
+        await createQueue(name, name === "INTEREST" ? { retention: "interest" } : { max_age: 3_600e9 }, subjects);
+        expected.set(name, [...(await stage.publish(`${name}.b`, "b", 20)), ...(await stage.publish(`${name}.a`, "a", 20))]);
+      }
+      await stage.expect(0, "backup");
+      for (const name of expected.keys()) await purgeStream(stage.nc, name, { filter: `${name}.a` });
+      for (const round of ["first", "second"]) {
+        for (const [name, texts] of expected) texts.push(...(await stage.publish(`${name}.b`, round, 1)));
+        await stage.expect(0, "backup");
+      }
+      assert.deepEqual(await listedStreams(), ["FILTERED", "INTEREST", "WORK"]);
+      for (const [name, texts] of expected) {
+        await stage.expect(0, "undo", name, "--yes");
+        await stage.expect(0, "undo", name, "--yes");
+        assert.deepEqual(await stage.texts(name), texts);
+      }
+      assert.deepEqual(await listedStreams(), []);
+    });
+
+    it("reruns no job when an undo is repeated, and does not call a second purge undone", widens, async () => {
+      await createQueue("JOBS");
+      const jobs = await stage.publish("JOBS.a", "job", 20);
+      await stage.expect(0, "backup");
+      await purgeStream(stage.nc, "JOBS");
+      await stage.expect(0, "undo", "JOBS", "--yes");
+      await work("JOBS", 5);
+      assert.equal((await summaryOf(3, "undo", "JOBS", "--yes")).unproven.reason, "restored");
+      await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
+      assert.deepEqual(await stage.texts("JOBS"), jobs.slice(5));
+
+      await purgeStream(stage.nc, "JOBS");
+      await stage.expect(0, "backup");
+      const { unproven } = await summaryOf(3, "undo", "JOBS", "--yes");
+      await stage.expect(0, "undo", "JOBS", "--yes", "--at", unproven.backup);
+      assert.deepEqual(await stage.texts("JOBS"), jobs);
+    });
+
+    it("takes neither expired jobs nor those of a short-lived consumer for a purge", widens, async () => {
+      await createQueue("EXPIRING", { max_age: 4e9 });
+      await stage.create("VISITED", { retention: "workqueue" });
+      for (const name of ["EXPIRING", "VISITED"]) await stage.publish(`${name}.a`, "job", 20);
+      await stage.expect(0, "backup");
+      await createConsumer(stage.nc, "VISITED", { durable_name: "worker" });
+      await work("VISITED", 20);
+      await stage.nc.request("$JS.API.CONSUMER.DELETE.VISITED.worker");
+      await sleep(4_500);
+      assert.deepEqual(await listedStreams(), []);
+      await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
+      assert.deepEqual(await stage.texts("VISITED"), []);
+    });
+
+    it("never lists a healthy queue whose workers run during the backups", widens, async () => {
+      const names = ["JOBS1", "JOBS2", "EVENTS"];
+      for (const name of names) {
+        await createQueue(name, name === "EVENTS" ? { retention: "interest" } : {});
+        await stage.publish(`${name}.a`, "job", 500);
+      }
+      let isRunning = true;
+      const applications = names.map(async (name) => {
+        for (let turn = 0; isRunning && turn < 20_000; turn++) {
+          await stage.publish(`${name}.a`, `turn${turn}`, 2);
+          await answer(stage.nc, await fetchAvailable(stage.nc, name, "worker", 2), turn % 10 ? "+ACK" : "-NAK");
+          await sleep(5);
+        }
+      });
+      try {
+        for (let round = 0; round < 8; round++) {
+          await stage.expect(0, "backup");
+          assert.deepEqual(await listedStreams(), []);
+        }
+      } finally {
+        isRunning = false;
+        await Promise.all(applications);
+      }
+    });
+  });
+}
