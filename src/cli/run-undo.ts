@@ -202,7 +202,7 @@ function replayHint(stream: string, result: StreamRestoreResult | undefined, to:
   const { config, expected } = result.plan;
   if (removesAcknowledged(config)) {
     return (
-      "This undo and its summary cover only the jobs that were queued at that time.\n" +
+      "This undo covers only the jobs that were queued at that time.\n" +
       "After a bad deploy, choose a time before the deploy. Jobs that arrived and were\n" +
       "acknowledged during it may be in no backup. To be able to replay every job, use\n" +
       'limits retention with max_age: see "Keep every job" in docs/work-queues.md.\n'

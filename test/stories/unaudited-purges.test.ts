@@ -68,7 +68,10 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       const expected = new Map<string, string[]>();
       for (const [name, subjects] of Object.entries(queues)) {
         await createQueue(name, name === "INTEREST" ? { retention: "interest" } : { max_age: 3_600e9 }, subjects);
-        expected.set(name, [...(await stage.publish(`${name}.b`, "b", 20)), ...(await stage.publish(`${name}.a`, "a", 20))]);
+        expected.set(name, [
+          ...(await stage.publish(`${name}.b`, "b", 20)),
+          ...(await stage.publish(`${name}.a`, "a", 20)),
+        ]);
       }
       await stage.expect(0, "backup");
       for (const name of expected.keys()) await purgeStream(stage.nc, name, { filter: `${name}.a` });

@@ -166,9 +166,12 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
   const { accidents: found, unproven } = await finder.inspect(newest.entry);
   const [last] = found;
   const beforeLowerLimit = found.find((one) => isLaterLimit(one, found))?.backup;
+  // No alarm keeps an unrecorded purge open, so the summary has to mention it.
+  const otherPurge = found.slice(1).find(({ states: [first] }) => first?.isBeforeLoss);
+  const unclear = otherPurge && { backup: otherPurge.backup };
   // States do not show every loss, so the messages have the last word.
   const states =
-    last?.states.map((one) => ({ ...one, isBeforeLoss: true, beforeLowerLimit })) ??
+    last?.states.map((one) => ({ ...one, isBeforeLoss: true, beforeLowerLimit, unclear })) ??
     (await finder.latestStates(newest)).map((state) => (unproven ? { ...state, unclear: unproven } : state));
   // Of a key, the newest entry counts, also if it is a deletion after the loss.
   const isNewestWanted =

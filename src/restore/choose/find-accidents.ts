@@ -295,7 +295,8 @@ function withoutReported(
   reported: readonly FoundAccident[],
 ): readonly FoundAccident[] {
   const isSamePurge = (purge: FoundAccident, loss: FoundAccident): boolean =>
-    isSameStart(purge, loss) || Math.abs(Date.parse(purge.backup) - Date.parse(loss.backup)) <= marginMs;
+    isSameStart(purge, loss) ||
+    loss.states.some(({ entry }) => Math.abs(Date.parse(purge.backup) - Date.parse(entry.takenAt)) <= marginMs);
   return purges.filter((purge) => !reported.some((loss) => isSamePurge(purge, loss)));
 }
 

@@ -128,6 +128,7 @@ function inBackupSentences({
         "Only if the queue was purged, run",
       ];
     case "unchecked":
+      if (backup !== null) return ["unknown. Other backups of this queue may have other jobs", "To list them, run"];
       return ["unknown, because Relight has not compared the stream with its backups", "To find out"];
   }
 }

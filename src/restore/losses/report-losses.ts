@@ -1,6 +1,7 @@
 import { Flag } from "../../hints/flag.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { historyCommand } from "../../repository/restores/restore-text.ts";
@@ -203,6 +204,12 @@ function unclear(facts: StreamFacts): Part[] {
 function unchecked(facts: StreamFacts): Part[] {
   const { isChecked, plan, done, source } = facts;
   if (!isChecked) return [{ reason: "unchecked", command: suggested`relight status` }];
+  // Each backup of a queue has other jobs, and only the chosen one was compared.
+  const isQueueAtTime = plan.merge && removesAcknowledged(plan.config) && source.state?.chosenAt !== undefined;
+  if (isQueueAtTime && source.canUndo && facts.losses.length === 0)
+    return [
+      { reason: "unchecked", backup: backupTime(facts), command: suggested`relight snapshots ${facts.typedName}` },
+    ];
   // Only the backups of its own site tell whether a stream that exists has lost something.
   const isSkipped = !(done ?? plan.merge ?? plan.keys) && !source.canUndo;
   const { words, behind } = restoreCommand(facts, backupTime(facts), "merge");
