@@ -16,7 +16,7 @@ export interface StatusJson {
   /** Worst first. */
   readonly alarms: readonly (Pick<
     RaisedAlarm,
-    "id" | "kind" | "code" | "account" | "stream" | "text" | "since" | "incident"
+    "id" | "kind" | "code" | "audit" | "account" | "stream" | "text" | "since" | "incident"
   > & {
     readonly state: PageState;
     /** What to do. */
@@ -97,8 +97,8 @@ export function statusJson({
         backed_up_at: newestAt,
       })),
     }),
-    alarms: alarms.map(({ id, kind, code, state, account, stream, text, cure, since, incident }) => {
-      return { id, kind, code, state, account, stream, text, cure, since, incident };
+    alarms: alarms.map(({ id, kind, code, audit, state, account, stream, text, cure, since, incident }) => {
+      return { id, kind, code, audit, state, account, stream, text, cure, since, incident };
     }),
     streams: streams.map(
       ({

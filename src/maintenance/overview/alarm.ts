@@ -1,5 +1,5 @@
 import type { RelightError } from "../../errors.ts";
-import type { LossKind } from "../../repository/snapshots/loss-record.ts";
+import type { AuditEvidence, LossKind } from "../../repository/snapshots/loss-record.ts";
 
 export type AlarmKind =
   /** An account was not backed up in time: the backup failed, or there was none. */
@@ -81,6 +81,8 @@ export interface Alarm {
   readonly subject?: string | undefined;
   /** Of a loss: when a backup or a restore detected it; RFC 3339. */
   readonly detectedAt?: string | undefined;
+  /** Of a loss: the request that caused it, if its audit event was recorded. */
+  readonly audit?: AuditEvidence | undefined;
   readonly account: string | null;
   /** Its name for people, if `account` is a key. */
   readonly accountName?: string | undefined;

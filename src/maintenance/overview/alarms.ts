@@ -137,7 +137,13 @@ export function alarmChanges(before: readonly RaisedAlarm[], found: readonly Ala
     if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
     // The advice for a loss depends on which others are still open, and its audit event may be stored late.
     const { incident: _earlier, ...rest } = told;
-    return { ...rest, text: alarm.text, hint: alarm.hint, ...(alarm.incident && { incident: alarm.incident }) };
+    return {
+      ...rest,
+      text: alarm.text,
+      hint: alarm.hint,
+      ...(alarm.audit && { audit: alarm.audit }),
+      ...(alarm.incident && { incident: alarm.incident }),
+    };
   });
   const ids = new Set(now.map(({ id }) => id));
   return {

@@ -5,7 +5,7 @@ import { historyCommand, tailText } from "../../repository/restores/restore-text
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { auditText, type LossRecord } from "../../repository/snapshots/loss-record.ts";
+import { type LossRecord, lossText } from "../../repository/snapshots/loss-record.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alarm, AlarmCode, RaisedAlarm } from "./alarm.ts";
@@ -104,11 +104,10 @@ function alarmsOfStream(
   return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
 }
 
-function recordedAlarm(loss: UnreleasedLoss, { kind, detectedAt, text, audit }: LossRecord): LossAlarm {
+function recordedAlarm(loss: UnreleasedLoss, record: LossRecord): LossAlarm {
+  const { kind, detectedAt, text, audit } = record;
   const alarm = alarmOf(loss, { code: kind, at: detectedAt, text });
-  if (!audit) return alarm;
-  const sequel = kind === "created-anew" ? ", and was created again" : "";
-  return { ...alarm, text: `${keyOf(loss)} ${auditText(audit)}${sequel}` };
+  return audit ? { ...alarm, audit, text: `${keyOf(loss)} ${lossText(record).replace(/^it /, "")}` } : alarm;
 }
 
 const mqttRemark =

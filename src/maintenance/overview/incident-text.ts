@@ -1,14 +1,27 @@
+import { clientText } from "../../repository/snapshots/loss-record.ts";
 import { countText, shortNameList } from "../../text/text.ts";
-import type { Alarm, AlarmCode } from "./alarm.ts";
+import type { Alarm } from "./alarm.ts";
+
+type IncidentAlarm = Pick<Alarm, "code" | "audit" | "account" | "accountName" | "stream">;
 
 /** "319 streams vanished: A, B, C and 316 more". Pure, and it runs in the browser too. */
-export function incidentText(alarms: readonly Pick<Alarm, "code" | "account" | "accountName" | "stream">[]): string {
+export function incidentText(alarms: readonly IncidentAlarm[]): string {
   // The account $G says nothing: it is a server's only one.
   const names = alarms.map(({ account, accountName = account, stream }) =>
     `${accountName}/${stream}`.replace(/^\$G\//, ""),
   );
   const sorted = [...new Set(names)].sort();
-  const areAll = (wanted: AlarmCode): boolean => alarms.every(({ code }) => code === wanted);
-  const what = areAll("vanished") ? "vanished" : areAll("tail") ? "were restored without their history" : "lost data";
-  return `${countText(sorted.length, "stream")} ${what}: ${shortNameList(sorted, 3)}`;
+  return `${countText(sorted.length, "stream")} ${whatHappened(alarms)}: ${shortNameList(sorted, 3)}`;
+}
+
+function whatHappened(alarms: readonly IncidentAlarm[]): string {
+  const requests = new Set(
+    alarms.map(
+      ({ audit }) => audit && `were ${audit.kind === "purge" ? "purged" : "deleted"}${clientText(audit.client)}`,
+    ),
+  );
+  const [request] = requests;
+  if (request !== undefined && requests.size === 1) return request;
+  if (alarms.every(({ code }) => code === "vanished")) return "vanished";
+  return alarms.every(({ code }) => code === "tail") ? "were restored without their history" : "lost data";
 }

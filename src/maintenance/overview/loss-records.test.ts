@@ -7,6 +7,7 @@ import { forgetSnapshots } from "../../repository/retention/forget.ts";
 import { auditText } from "../../repository/snapshots/loss-record.ts";
 import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import type { Alarm } from "./alarm.ts";
+import { incidentText } from "./incident-text.ts";
 import { lostStreams } from "./lost-streams.ts";
 import { withCodeFromId } from "./released-alarms.ts";
 
@@ -40,6 +41,15 @@ describe("loss records", () => {
     await forgetSnapshots(repository, { last: 1 });
     assert.deepEqual(await lossAlarms(story), alarms);
     assert.equal((await lostStreams(repository, alarms[0]?.incident ?? "")).length, names.length);
+  });
+
+  it("name the client of an incident only if it has caused all of its losses", () => {
+    const purgedBy = (stream: string, user: string) =>
+      ({ account: "APP", stream, audit: { kind: "purge", at: "", client: { user } } }) as const;
+    const both = [purgedBy("A", "deploy"), purgedBy("B", "deploy")];
+    assert.equal(incidentText(both), '2 streams were purged by user "deploy": APP/A and APP/B');
+    assert.match(incidentText([...both, purgedBy("C", "ops")]), /^3 streams lost data/);
+    assert.match(incidentText([...both, { account: "APP", stream: "C" }]), /^3 streams lost data/);
   });
 
   it("show a client's name as harmless text", () => {

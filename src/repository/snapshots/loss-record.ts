@@ -34,6 +34,12 @@ export function summarizeEvents(events: readonly [AuditEvent, ...AuditEvent[]]):
   return { kind, at, client, messages, ...(events.length > 1 && { requests: events.length }) };
 }
 
+/** A clause that starts with "it" or "the stream". It names the request if that is known. */
+export function lossText({ kind, text, audit }: LossRecord): string {
+  if (!audit) return text;
+  return `it ${auditText(audit)}${kind === "created-anew" ? ", and was created again" : ""}`;
+}
+
 /** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
 export function auditText({ kind, at, client, messages = 0, requests }: AuditEvidence): string {
   const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
@@ -42,7 +48,8 @@ export function auditText({ kind, at, client, messages = 0, requests }: AuditEvi
   return `was purged ${repeats}${request}: ${countText(messages, "message")} removed`;
 }
 
-function clientText({ user, name, host }: AuditEvent["client"]): string {
+/** ` by user "deploy"`, or nothing if the server has not named the client. */
+export function clientText({ user, name, host }: AuditEvent["client"]): string {
   if (user) return ` by user ${quoted(user)}`;
   if (name) return ` by client ${quoted(name)}`;
   return host ? ` from ${quoted(host)}` : "";

@@ -76,6 +76,7 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
     record,
     points: histories.pointsOf(key),
     unexpected: histories.unexpected,
+    losses: facts.streams.find((stream) => keyOf(stream) === key)?.losses,
     drills: await drills.list(),
     restores,
     former: await formerPositionsInBackup(repository, entry, restores),

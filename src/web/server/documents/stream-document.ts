@@ -8,6 +8,7 @@ import type { Repository } from "../../../repository/repository.ts";
 import type { RestoreRecord } from "../../../repository/restores/restore-records.ts";
 import { restoreText } from "../../../repository/restores/restore-text.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
+import { type LossRecord, lossText } from "../../../repository/snapshots/loss-record.ts";
 import type { Unexpected } from "../../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer, StreamRecord } from "../../../repository/snapshots/stream-record.ts";
 import { consumerAccidents, consumerAccidentText } from "../../../restore/choose/consumer-accident.ts";
@@ -24,6 +25,8 @@ export interface StreamSource {
   readonly former?: readonly FormerConsumer[] | undefined;
   readonly points: readonly BackupPoint[];
   readonly unexpected: readonly PastSurprise[];
+  /** The records of its open losses. */
+  readonly losses?: readonly LossRecord[] | undefined;
   readonly restores: readonly RestoreRecord[];
   readonly drills: readonly PastDrillReport[];
   readonly alarms: readonly PastAlarm[];
@@ -50,8 +53,15 @@ export function streamDocument(source: StreamSource): StreamDocument {
   const kind = bucketKind(record.config);
   const isOwn = (one: { readonly account: string | null; readonly stream: string | null }): boolean =>
     one.account === row.account && one.stream === row.stream;
-  const own = unexpected.filter(isOwn);
-  // Retention deletes the snapshot that reported an event. Then its alarm is the only trace of it.
+  const open = (source.losses ?? []).map((loss) => ({
+    code: loss.kind,
+    at: loss.detectedAt,
+    text: lossText(loss),
+    before: loss.backupAt,
+  }));
+  const isOpen = (note: PastSurprise): boolean => open.some(({ code, at }) => code === note.code && at === note.at);
+  const own = [...unexpected.filter((note) => isOwn(note) && !isOpen(note)), ...open];
+  // Retention deletes the snapshot that reported a closed loss. Then its alarm is the only trace of it.
   const reported = new Set(own.map(({ code, at }) => `${code} ${key} ${at}`));
   // A run reports a loss at its end, shortly after the backup that shows the removal.
   const lossFound = new Set(
