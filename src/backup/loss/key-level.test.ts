@@ -33,11 +33,7 @@ describe("KY-08: the number of a bucket's keys", () => {
   });
 
   it("is one loss, from the backup before its beginning, if half of them go in steps", () => {
-    assert.deepEqual(reports([1000, 1000, 900, 900, 750, 610, 490, 3, 0]), [
-      "6: 510 since 1",
-      "7: now 997 since 1",
-      "8: now 1000 since 1",
-    ]);
+    assert.deepEqual(reports([1000, 1000, 900, 900, 750, 610, 490, 3, 0]), ["6: 510 since 1", "7: now 997 since 1"]);
   });
 
   it("is one also if a few keys come between the steps", () => {

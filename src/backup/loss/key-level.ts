@@ -83,15 +83,15 @@ export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; del
   if (step <= 0) return { level };
 
   const { record, takenAt } = last.backup;
-  const begun = earlier ?? { keys: before.keys, deleted: 0, steps: 0, backup: { record, takenAt } };
+  const begun = earlier ?? { keys: before.keys, deleted: 0, backup: { record, takenAt } };
   const lowest = Math.min(keys, earlier?.lowest ?? keys);
-  const fall = { ...begun, deleted: begun.deleted + step, steps: begun.steps + 1, lowest, at };
+  const fall = { ...begun, deleted: begun.deleted + step, lowest, at };
   const isBelow = (from: number, deleted: number, share: number): boolean =>
     Math.min(deleted, Math.min(from, usual.keys) - keys) >= Math.max(least.keys, share * Math.min(from, usual.keys));
   const isReported = earlier?.isReported === true;
-  // A single deletion after a sudden accident is the application's. After a slow one, it is the accident's tail.
+  // The undo finds the end of a reported deletion by key name. This only updates its count, and prevents a second loss.
   const isMass = isReported
-    ? begun.steps > 1 || step >= least.keys
+    ? step >= least.keys
     : isBelow(before.keys, step, least.atOnce) || isBelow(fall.keys, fall.deleted, least.inSteps);
   if (!isMass) return { level: { ...level, fall: isReported ? earlier : fall } };
   const deletion = { deleted: fall.deleted, of: fall.keys, backup: fall.backup, isReported };

@@ -186,8 +186,7 @@ export interface KeyFall {
   readonly backup: { readonly record: PiecePlace; readonly takenAt: string };
   readonly keys: number;
   readonly deleted: number;
-  /** How many backups have found deletions, and when the last one did. */
-  readonly steps: number;
+  /** When a backup last found deletions. */
   readonly at: string;
   readonly isReported?: true | undefined;
 }

@@ -45,6 +45,8 @@ export class BucketContents {
   readonly atMoment: Map<string, BucketEntry>;
   /** The last value of each key that was deleted since, if the history still has it. */
   readonly beforeDeletion = new Map<string, BucketEntry>();
+  /** The last delete marker of each key, even if a value has followed it. */
+  readonly lastMarker = new Map<string, BucketEntry>();
   /** The number of chunks, by nuid. */
   readonly chunks = new Map<string, number>();
   /** The nuids of objects that Relight has replaced or deleted. */
@@ -88,6 +90,7 @@ export class BucketContents {
     const before = this.newest.get(entry.name);
     if (entry.fingerprint === undefined && before?.fingerprint !== undefined)
       this.beforeDeletion.set(entry.name, before);
+    if (entry.fingerprint === undefined) this.lastMarker.set(entry.name, entry);
     this.newest.set(entry.name, entry);
     if (!isLater) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);

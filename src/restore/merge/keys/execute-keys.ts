@@ -1,11 +1,14 @@
 import { asRelightError, ignoring, RelightError } from "../../../errors.ts";
+import { hintWith } from "../../../hints/hint.ts";
 import { withCure } from "../../../hints/released-field.ts";
+import { suggested } from "../../../hints/shell-command.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../../jetstream/version-rules.ts";
 import type { Context } from "../../../system/context.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
-import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../../plan/keys-plan.ts";
+import { byKey, entryWord, isWrite, type KeysOutcome, type KeysPlan, type LeftKey } from "../../plan/keys-plan.ts";
 import { BucketWriter } from "./bucket-writer.ts";
+import { allKeysPattern, uncertainReason } from "./deleted-by-accident.ts";
 import { roomRefusals } from "./keys-checks.ts";
 import type { KeysRun } from "./keys-run.ts";
 import type { PreparedKeys } from "./prepare-keys.ts";
@@ -102,9 +105,12 @@ export function keysRefusal({ plan: { stream }, refusals }: PreparedKeys): Relig
  * The error for an outcome that is not what the plan wanted. Where only missing keys come back, a key that somebody has
  * written meanwhile is as it should be. Pure.
  */
-export function keysShortfall({ stream, kind, to }: KeysPlan, left: readonly LeftKey[]): RelightError | undefined {
-  const short = left.filter(({ outcome }) => outcome === "failed" || to !== null);
-  if (short.length === 0) return undefined;
+export function keysShortfall(plan: KeysPlan, left: readonly LeftKey[]): RelightError | undefined {
+  const { stream, kind, to } = plan;
+  const short = left.filter(
+    ({ outcome, reason }) => reason !== uncertainReason && (outcome === "failed" || to !== null),
+  );
+  if (short.length === 0) return awaitsDecision(plan);
   const verb = short.length === 1 ? "was" : "were";
   return new RelightError(
     "KEYS_LEFT",
@@ -114,6 +120,22 @@ export function keysShortfall({ stream, kind, to }: KeysPlan, left: readonly Lef
       hint: short.every(({ outcome }) => outcome === "changed")
         ? "To overwrite the newer values too, run the same command again."
         : "Look at the reason of each. If you can remove it, run the same command again; if not, write that one yourself.",
+    },
+  );
+}
+
+/** The error for a plan that has nothing left but keys that may have been deleted on purpose. */
+function awaitsDecision({ stream, kind, keys }: KeysPlan): RelightError | undefined {
+  const count = keys.filter(({ reason }) => reason === uncertainReason).length;
+  if (count === 0 || keys.some(isWrite)) return undefined;
+  const restore = suggested`relight undo ${stream} --key ${allKeysPattern(kind)}`;
+  const release = suggested`relight release ${stream}`;
+  return new RelightError(
+    "KEYS_LEFT",
+    `skipped ${countText(count, entryWord(kind))} of "${stream}" (${uncertainReason})`,
+    {
+      context: { stream, left: count },
+      hint: hintWith`To restore them: ${restore}\nTo accept the deletions: ${release}`,
     },
   );
 }

@@ -73,7 +73,7 @@ function planOf(given: Scene, isCompared: boolean): { readonly planned: object; 
   for (const backup of given.backups)
     read(backup, comparison?.comparing(isAfterLoss(backup) ? "later backup" : "backup"));
   let live = read(given.live, comparison?.comparing("live"));
-  const { settled, differing } = comparison?.conclude() ?? {};
+  const { settled, differing, markers } = comparison?.conclude() ?? {};
   const backups = given.backups.map((backup) => read(backup, comparison?.differing()));
   if (differing?.live) live = read(given.live, comparison?.differing());
   const info = { config, state: { bytes: 0, messages: 0 } } as unknown as StreamInfo;
@@ -84,6 +84,7 @@ function planOf(given: Scene, isCompared: boolean): { readonly planned: object; 
     live,
     backups,
     settled,
+    markers,
     now: 108n * second,
     maxPayload: 1_000,
   });

@@ -4,6 +4,7 @@ import { freeColumns, grown } from "../../../formats/subjects/columns.ts";
 import { SubjectTable } from "../../../formats/subjects/subject-table.ts";
 import type { KeptKeys } from "./bucket-contents.ts";
 import { keyStart } from "./bucket-entry.ts";
+import type { DeleteMarker } from "./deletion-extent.ts";
 import { userHeaders } from "./entry-headers.ts";
 import type { KeysSituation } from "./plan-keys.ts";
 import { RewrittenKeys } from "./rewritten-keys.ts";
@@ -18,13 +19,15 @@ const Has = {
   sameValue: 16,
   /** The old entry is later than the live one. */
   laterBackup: 32,
-  /** A deletion that is taken back, times that do not ascend, or a later write in a mirror. Only the whole history tells what counts. */
+  /** A deletion that may be undone, times that do not ascend, or a later write in a mirror. Only the whole history tells what counts. */
   doubt: 64,
   /** The result: the plan must look at it. */
   difference: 128,
   /** The newest entry before the loss is a value, and the live entry has that value. */
   valueBeforeLoss: 256,
   sameAsBeforeLoss: 512,
+  /** Any backup before the loss has a value for it. */
+  hadValue: 1024,
 } as const;
 
 const ofLiveEntry = Has.liveValue | Has.sameValue | Has.laterBackup | Has.sameAsBeforeLoss;
@@ -35,6 +38,8 @@ export interface ComparedKeys {
   readonly settled: NonNullable<KeysSituation["settled"]>;
   /** How many other keys were selected, and for how many of those the bucket has an entry. */
   readonly differing: { readonly all: number; readonly live: number };
+  /** The markers around the mass deletions. It includes keys that are not selected, because they show the extent too. */
+  readonly markers: readonly DeleteMarker[];
 }
 
 /**
@@ -53,22 +58,28 @@ export class KeyComparison implements Disposable {
   #oldReading = new Uint16Array(256);
   #lastReading = new Uint16Array(256);
   #readings = 0;
+  readonly #lastMarkers = new Map<number, Pick<DeleteMarker, "sequence" | "timeMs">>();
 
   constructor(situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">) {
     this.#situation = situation;
   }
 
   /** For the first reading of a place. It keeps no entry. */
-  comparing(place: "backup" | "later backup" | "mirror" | "live"): KeptKeys {
+  comparing(place: "backup" | "later backup" | "evidence" | "mirror" | "live"): KeptKeys {
     const { to, deletions = [], isForeign } = this.#situation;
+    const deletionsStart = Math.min(...deletions.map(({ after, earliest = after }) => earliest));
     return this.#reading((key, reading, { sequence, time, headers, payload }, isLater) => {
       const hasHeaders = headers.length > 0;
       const isMarker = hasHeaders && isKeyMarker(headerFields(headers));
       const checksum = crc32(payload, hasHeaders ? crc32(userHeaders(headers)) : 0);
       let flags = this.#flags[key] as number;
-      if (isMarker && deletions.some(({ after, upTo }) => sequence > after && sequence <= upTo)) flags |= Has.doubt;
+      if (isMarker && sequence > (this.#lastMarkers.get(key)?.sequence ?? deletionsStart)) {
+        this.#lastMarkers.set(key, { sequence, timeMs: Number(time / 1_000_000n) });
+        flags |= Has.doubt;
+      }
+      if (!isMarker && place === "backup") flags |= Has.hadValue;
       if (isLater && place === "mirror") flags |= Has.doubt;
-      if (!isLater && (place !== "live" || to)) {
+      if (!isLater && place !== "evidence" && (place !== "live" || to)) {
         const oldTime = this.#oldTime[key] as bigint;
         if (
           !(flags & Has.old) ||
@@ -118,7 +129,11 @@ export class KeyComparison implements Disposable {
       } else if (outcome) settled[outcome === "rewritten" ? "newer" : outcome]++;
       if (outcome === "rewritten") rewritten.add(this.#keys.text(key));
     }
-    return { settled: { ...settled, ...rewritten.field }, differing };
+    const markers = Array.from(this.#lastMarkers, ([key, marker]) => {
+      const hadValue = ((this.#flags[key] as number) & Has.hadValue) > 0;
+      return { ...marker, name: this.#keys.text(key), hadValue };
+    });
+    return { settled: { ...settled, ...rewritten.field }, differing, markers };
   }
 
   /** For the second reading of a place. A key that has come since the first one is newer than the plan. */
@@ -129,6 +144,7 @@ export class KeyComparison implements Disposable {
   /** The contents that were read outlive the comparison, and refer to it. */
   [Symbol.dispose](): void {
     this.#keys.free();
+    this.#lastMarkers.clear();
     freeColumns(this.#flags, this.#oldSequence, this.#oldTime, this.#oldChecksum, this.#oldReading, this.#lastReading);
     freeColumns(this.#checksumBeforeLoss);
   }

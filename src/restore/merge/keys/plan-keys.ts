@@ -9,7 +9,9 @@ import { byKey, entryWord, isWrite, type KeysPlan, type PlannedKey } from "../..
 import type { Refusal } from "../../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { type BucketEntry, endOfLife } from "./bucket-entry.ts";
+import { DeletedByAccident, lastMarkers, uncertainReason } from "./deleted-by-accident.ts";
 import { deletionDoubts } from "./deletion-doubts.ts";
+import type { DeleteMarker, DetectedDeletion } from "./deletion-extent.ts";
 import { conditionalHeaders } from "./entry-headers.ts";
 import type { KeySelection } from "./key-selection.ts";
 import { keysRefusals, keysWarnings } from "./keys-checks.ts";
@@ -24,8 +26,12 @@ export interface KeysSituation {
   /** Oldest first. */
   readonly backups: readonly BucketContents[];
   readonly to: Date | undefined;
-  /** The sequences between which keys or objects were deleted by accident. */
-  readonly deletions?: readonly { readonly after: number; readonly upTo: number }[] | undefined;
+  /** The mass deletions to undo. */
+  readonly deletions?: readonly DetectedDeletion[] | undefined;
+  /** More backups from around those deletions. They supply values only for the deleted keys. */
+  readonly evidence?: readonly BucketContents[] | undefined;
+  /** The delete markers of all keys. Default: those in the contents. */
+  readonly markers?: readonly DeleteMarker[] | undefined;
   /** What the bucket's mirrors have got after the backups, or after the moment. */
   readonly mirrors?: readonly BucketContents[] | undefined;
   /** The backups may be of another installation, whose later values are no successors of the live ones. */
@@ -66,31 +72,28 @@ export const nanosecondsOf = (time: Date): bigint => BigInt(time.getTime()) * 1_
 
 /** Pure. */
 export function planKeys(situation: KeysSituation): PlannedKeys {
-  const { kind, info, live, backups, mirrors = [], to, selection } = situation;
+  const { kind, info, live, backups, mirrors = [], evidence = [], to, selection } = situation;
   const gap = to && momentGap(backups, live, to, situation.isRestoredSince);
-  const olds = oldEntries(to ? [...backups, live] : [...backups, ...mirrors], situation);
-  for (const [key, old] of olds) {
-    // The live history may have a later value than the backups.
-    const later = isAccident(live.newest.get(key), situation) ? live.beforeDeletion.get(key) : undefined;
-    if (later && later.time > old.entry.time) olds.set(key, { entry: later, from: live });
-  }
+  const deleted = findDeletedByAccident(situation);
+  const olds = oldEntries(to ? [...backups, live] : [...backups, ...mirrors], deleted);
+  addLastValues(olds, situation, deleted);
   const all: KeyWrite[] = [];
   const kept = { unchanged: situation.settled?.unchanged ?? 0, newer: situation.settled?.newer ?? 0 };
   const beforeLoss = to ? [] : backups.filter(({ origin }) => !origin.isAfterLoss);
-  const lostValues = oldEntries(beforeLoss, situation);
+  const lostValues = oldEntries(beforeLoss, deleted);
   const rewritten = new RewrittenKeys(situation.settled?.rewritten);
   const mirrorOnly = to ? valuesOnlyIn(mirrors, live) : new Set<string>();
   const others = [...live.newest.keys(), ...mirrorOnly].filter((key) => !olds.has(key));
   for (const key of [...olds.keys(), ...others]) {
     if (!selection.has(key)) continue;
     const [now, old] = [live.newest.get(key), ifPresent(olds.get(key), situation)];
-    const action =
-      !old && mirrorOnly.has(key)
-        ? "delete"
-        : actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));
+    const liveState = { isOutdated: isOutdated(now, olds.get(key)?.entry, situation), isAccident: deleted.has(now) };
+    const action = !old && mirrorOnly.has(key) ? "delete" : actionFor(old, now, situation, liveState);
     if (action === undefined || action === "unchanged" || action === "newer") {
       const lostValue = lostValues.get(key)?.entry.fingerprint;
-      if (now && lostValue !== undefined && now.fingerprint !== lostValue) {
+      // After a compaction, only a backup shows that the application deleted the key.
+      const isKnown = now !== undefined || deleted.causeOf(key) === "unrelated";
+      if (isKnown && lostValue !== undefined && now?.fingerprint !== lostValue) {
         rewritten.add(key);
         kept.newer++;
       } else if (action) kept[!to && lostValue === undefined ? "newer" : action]++;
@@ -98,7 +101,10 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     }
     const value = old && { writtenAt: isoTime(old.entry.time), bytes: old.entry.bytes };
     const write = { planned: { key, action, revision: now?.sequence ?? 0, value }, live: now, old };
-    const reason = gap && !old ? doubtOf(gap) : obstacleTo(write, situation);
+    // Selecting a key is the operator's decision to restore it.
+    const needsDecision = action === "bring-back" && selection.isAll && deleted.causeOf(key) === "uncertain";
+    const obstacle = gap && !old ? doubtOf(gap) : obstacleTo(write, situation);
+    const reason = obstacle ?? (needsDecision ? uncertainReason : undefined);
     all.push(reason ? { ...write, planned: { ...write.planned, action: "impossible", reason } } : write);
   }
   const writes = all.filter(({ planned }) => isWrite(planned));
@@ -115,12 +121,15 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   };
   const refusals = keysRefusals(checked);
   const revivals = writes.flatMap(({ live: marker, old }) => {
-    const deletion = deletionOf(marker, situation);
-    return marker && old && deletion ? { marker, value: old.entry, after: deletion.after } : [];
+    const after = deleted.startOf(marker);
+    return marker && old && after !== undefined ? { marker, value: old.entry, after } : [];
   });
   const doubts = to
     ? purgeDoubts(writes, situation, to)
-    : deletionDoubts(revivals, [...backups, live], entryWord(kind));
+    : [
+        ...deleted.warnings(plan.keys, kind),
+        ...deletionDoubts(revivals, [...backups, ...evidence, live], entryWord(kind)),
+      ];
   const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
 }
@@ -163,11 +172,11 @@ const doubtOf = ({ isBeforeBackups }: MomentGap): string =>
   isBeforeBackups ? "no backup is old enough to show its value" : "it may have had a value that no backup has";
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */
-function oldEntries(places: readonly BucketContents[], situation: KeysSituation): Map<string, OldEntry> {
+function oldEntries(places: readonly BucketContents[], deleted: DeletedByAccident): Map<string, OldEntry> {
   const olds = new Map<string, OldEntry>();
   for (const from of places) {
     for (const [key, entry] of from.atMoment) {
-      if (isAccident(entry, situation)) continue;
+      if (deleted.has(entry)) continue;
       const other = olds.get(key);
       const isBetter =
         !other ||
@@ -180,15 +189,34 @@ function oldEntries(places: readonly BucketContents[], situation: KeysSituation)
   return olds;
 }
 
-/** The mass deletion that an entry belongs to, if it is a delete marker. */
-const deletionOf = (entry: BucketEntry | undefined, { deletions = [] }: KeysSituation) =>
-  deletions.find(
-    ({ after, upTo }) => entry && entry.fingerprint === undefined && entry.sequence > after && entry.sequence <= upTo,
-  );
+function findDeletedByAccident(situation: KeysSituation): DeletedByAccident {
+  const { deletions = [], backups, evidence = [], mirrors = [], live, markers } = situation;
+  if (deletions.length === 0) return new DeletedByAccident([], []);
+  const beforeLoss = backups.filter(({ origin }) => !origin.isAfterLoss);
+  const hadValue = (name: string): boolean => beforeLoss.some((backup) => lastValue(backup, name) !== undefined);
+  const places = [...backups, ...evidence, ...mirrors, live];
+  return new DeletedByAccident(deletions, markers ?? lastMarkers(places, hadValue));
+}
 
-/** Whether an entry is one of the deletions that are taken back. */
-const isAccident = (entry: BucketEntry | undefined, situation: KeysSituation): boolean =>
-  deletionOf(entry, situation) !== undefined;
+function lastValue({ newest, beforeDeletion }: BucketContents, name: string): BucketEntry | undefined {
+  const entry = newest.get(name);
+  return entry?.fingerprint === undefined ? beforeDeletion.get(name) : entry;
+}
+
+/** Gives each key of a mass deletion its last value before that, which a history or another backup may have. */
+function addLastValues(olds: Map<string, OldEntry>, situation: KeysSituation, deleted: DeletedByAccident): void {
+  const { backups, evidence = [], live } = situation;
+  const isDeleted = (key: string): boolean => deleted.has(live.newest.get(key) ?? backups.at(-1)?.newest.get(key));
+  for (const from of [...backups, ...evidence, live]) {
+    for (const key of from.newest.keys()) {
+      const [entry, old] = [isDeleted(key) ? lastValue(from, key) : undefined, olds.get(key)];
+      if (!entry || !from.isWhole(entry)) continue;
+      // A key that came and went between two backups, such as a lock, stays deleted.
+      const isBetter = old ? entry.time > old.entry.time : from !== live && entry === from.newest.get(key);
+      if (isBetter) olds.set(key, { entry, from });
+    }
+  }
+}
 
 /** Undefined if the key was deleted, or had expired at the moment. */
 function ifPresent(old: OldEntry | undefined, { to, live }: KeysSituation): OldEntry | undefined {
@@ -208,7 +236,7 @@ function actionFor(
   old: OldEntry | undefined,
   now: BucketEntry | undefined,
   situation: KeysSituation,
-  isOutdated: boolean,
+  { isOutdated, isAccident }: { readonly isOutdated: boolean; readonly isAccident: boolean },
 ): PlannedKey["action"] | "unchanged" | "newer" | undefined {
   const { to, live, info } = situation;
   const hasValue = now?.fingerprint !== undefined;
@@ -216,7 +244,7 @@ function actionFor(
   if (now && now.fingerprint === old.entry.fingerprint) {
     // A purge can take the chunks of an object and leave its description.
     if (live.isWhole(now)) return "unchanged";
-  } else if (now && !to && !isOutdated && !isAccident(now, situation)) return "newer";
+  } else if (now && !to && !isOutdated && !isAccident) return "newer";
   else if (hasValue) return "change-back";
   const end = endOfLife(old.entry, info.config.max_age);
   return end !== undefined && end <= situation.now ? "expired" : "bring-back";

@@ -9,11 +9,13 @@ import { checkSameStream } from "../../../jetstream/capture/capture-stream.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Limits } from "../../../jetstream/limit-of.ts";
 import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
+import { unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix, keyStart } from "./bucket-entry.ts";
+import { deletionAfterLoss, findDeletionEvidence } from "./deletion-evidence.ts";
 import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import {
@@ -62,8 +64,10 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const kind = kindOf((await api.streamInfo(stream)).config);
   const selection = new KeySelection(kind, options.keys);
   const reading = { kind, moment: to && nanosecondsOf(to), signal };
+  const detected = options.deletions?.length || to ? (options.deletions ?? []) : deletionAfterLoss(options.backups);
+  const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, detected);
   // The chunks and descriptions of objects depend on each other, so all of them are kept.
-  using comparison = kind === "key-value" ? new KeyComparison({ ...options, to, selection }) : undefined;
+  using comparison = kind === "key-value" ? new KeyComparison({ ...options, deletions, to, selection }) : undefined;
   const memory = new PlanMemory(stream);
   const readBackups = async (
     kept: (backup: BucketBackup) => KeptKeys | undefined,
@@ -75,6 +79,16 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     return new Map(await Array.fromAsync(options.backups, read));
   };
   let sources = await readBackups(({ isAfterLoss }) => comparison?.comparing(isAfterLoss ? "later backup" : "backup"));
+  // Damage in these backups must not prevent the undo.
+  const readEvidence = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, BackupSource>> => {
+    const read = async (backup: BucketBackup): Promise<[BucketContents, BackupSource][]> => {
+      const reader = readBackupContents(backup, { ...reading, select, kept: memory.watching(kept()) });
+      const contents = await reader.catch(unlessUnreadable);
+      return contents ? [[contents, backup.source]] : [];
+    };
+    return new Map((await Array.fromAsync(evidenceBackups, read)).flat());
+  };
+  let evidence = await readEvidence(() => comparison?.comparing("evidence"));
   const { moment } = reading;
   const lastWrite = lastWriteOf([...sources.keys()]);
   const copiesAfter = (time: bigint): StreamInfo[] =>
@@ -102,10 +116,11 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   let mirrors = await readMirrors(() => comparison?.comparing("mirror"));
   // The bucket comes last, so that its revisions are as new as they can be.
   let [live, info] = await readLive(stream, { kept: comparison?.comparing("live") });
-  const { settled, differing } = comparison?.conclude() ?? {};
+  const { settled, differing, markers } = comparison?.conclude() ?? {};
   if (comparison && differing?.all) {
     memory.keys = differing.all;
     sources = await readBackups(() => comparison.differing());
+    evidence = await readEvidence(() => comparison.differing());
     mirrors = await readMirrors(() => comparison.differing());
     if (differing.live > 0) {
       const first = info;
@@ -121,7 +136,9 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     backups,
     mirrors: [...mirrors.keys()],
     to,
-    deletions: options.deletions,
+    deletions,
+    evidence: [...evidence.keys()],
+    markers,
     isForeign: options.isForeign,
     isRestoredSince: options.historySinceMs !== undefined,
     selection,
@@ -137,7 +154,8 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
     ...overwrittenCopyWarnings(unread, planned.writes),
   ];
-  return { ...planned, warnings, refusals: [...planned.refusals, ...misdirected], info, live, sources, mirrors };
+  const refusals = [...planned.refusals, ...misdirected];
+  return { ...planned, warnings, refusals, info, live, sources: new Map([...sources, ...evidence]), mirrors };
 }
 
 /** Nanoseconds since 1970. Servers before 2.10 do not tell their time. */

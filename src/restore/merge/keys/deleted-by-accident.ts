@@ -1,0 +1,106 @@
+import type { BucketKind } from "../../../archive/read/bucket-content.ts";
+import { Flag } from "../../../hints/flag.ts";
+import { countText, shortNameList, timeText } from "../../../text/text.ts";
+import { visibleText } from "../../../text/visible-text.ts";
+import { entryWord, type PlannedKey } from "../../plan/keys-plan.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import type { BucketEntry } from "./bucket-entry.ts";
+import { classifyMarkers, type DeleteMarker, type DetectedDeletion, type MarkerCause } from "./deletion-extent.ts";
+
+/** The `reason` of a key that is restored only if the operator selects it. */
+export const uncertainReason = "possibly deleted on purpose";
+
+/** The pattern that selects every key or object. */
+export const allKeysPattern = (kind: BucketKind): string => (kind === "objects" ? "*" : ">");
+
+interface ClassifiedKey {
+  readonly marker: DeleteMarker;
+  readonly cause: MarkerCause;
+  readonly deletion: DetectedDeletion;
+}
+
+const causeRank: Readonly<Record<MarkerCause, number>> = { unrelated: 0, uncertain: 1, accident: 2 };
+
+/** The keys that the mass deletions of a plan took, by name. */
+export class DeletedByAccident {
+  readonly #deletions: readonly DetectedDeletion[];
+  readonly #keys = new Map<string, ClassifiedKey>();
+
+  constructor(deletions: readonly DetectedDeletion[], markers: readonly DeleteMarker[]) {
+    this.#deletions = deletions;
+    for (const deletion of deletions) {
+      for (const [marker, cause] of classifyMarkers(markers, deletion)) {
+        const previous = this.#keys.get(marker.name);
+        if (!previous || causeRank[cause] > causeRank[previous.cause])
+          this.#keys.set(marker.name, { marker, cause, deletion });
+      }
+    }
+  }
+
+  /** If the entry is a marker that a mass deletion wrote or may have written: the sequence after which that began. */
+  startOf(entry: BucketEntry | undefined): number | undefined {
+    if (!entry || entry.fingerprint !== undefined) return undefined;
+    const { sequence } = entry;
+    const key = this.#keys.get(entry.name);
+    if (key && key.cause !== "unrelated") {
+      const { after, earliest = after } = key.deletion;
+      const start = key.marker.sequence > after ? after : earliest;
+      if (sequence > start) return start;
+    }
+    if (key?.marker.sequence === sequence) return undefined;
+    return this.#deletions.find(({ after, upTo }) => sequence > after && sequence <= upTo)?.after;
+  }
+
+  has(entry: BucketEntry | undefined): boolean {
+    return this.startOf(entry) !== undefined;
+  }
+
+  causeOf(name: string): MarkerCause | undefined {
+    return this.#keys.get(name)?.cause;
+  }
+
+  /** Tells the operator about each key that the plan restores or skips on weaker evidence than the detected range. */
+  warnings(planned: readonly PlannedKey[], kind: BucketKind): readonly string[] {
+    const hasMarkers = this.#deletions.some(({ after, upTo }) => upTo > after);
+    const restored = planned.filter(({ action }) => action === "bring-back");
+    const undated = restored.filter(({ key, revision }) => revision === 0 && !this.#keys.has(key));
+    const continued = restored.flatMap(({ key }) => {
+      const { marker, deletion } = this.#keys.get(key) ?? {};
+      return marker && deletion && marker.sequence > deletion.upTo ? marker : [];
+    });
+    const skipped = planned.filter(({ reason }) => reason === uncertainReason);
+    const describe = (names: readonly string[]): string =>
+      `${countText(names.length, entryWord(kind))} (${visibleText(shortNameList(names.toSorted(), 3))})`;
+    const warnings: string[] = [];
+    if (continued.length > 0) {
+      const endMs = continued.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
+      const names = describe(continued.map(({ name }) => name));
+      warnings.push(
+        `the plan includes ${names} deleted after the loss was detected, until ${timeText(new Date(endMs).toISOString())}`,
+      );
+    }
+    if (hasMarkers && undated.length > 0) {
+      const names = describe(undated.map(({ key }) => key));
+      warnings.push(`the plan includes ${names} with no delete marker; the time of deletion is unknown`);
+    }
+    if (skipped.length > 0) {
+      warnings.push(
+        `the mass deletion may also have removed ${describe(skipped.map(({ key }) => key))}, so the loss will stay open; ` +
+          `restore them with an undo with ${Flag.key} '${allKeysPattern(kind)}', or release the loss`,
+      );
+    }
+    return warnings;
+  }
+}
+
+/** The last delete marker of each key in any of the places. Pure. */
+export function lastMarkers(places: readonly BucketContents[], hadValue: (name: string) => boolean): DeleteMarker[] {
+  const markers = new Map<string, DeleteMarker>();
+  for (const place of places) {
+    for (const [name, { sequence, time }] of place.lastMarker) {
+      if (sequence <= (markers.get(name)?.sequence ?? 0)) continue;
+      markers.set(name, { name, sequence, timeMs: Number(time / 1_000_000n), hadValue: hadValue(name) });
+    }
+  }
+  return [...markers.values()];
+}

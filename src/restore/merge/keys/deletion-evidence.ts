@@ -1,0 +1,105 @@
+import { isDeepStrictEqual } from "node:util";
+import { deletionsAfter } from "../../../backup/loss/stream-change.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import type { SnapshotName } from "../../../repository/snapshots/catalogue.ts";
+import { keyOf, readUndamaged, unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
+import { RepositorySource } from "../../../source/repository-source.ts";
+import { hourMs } from "../../../time/duration.ts";
+import type { DetectedDeletion } from "./deletion-extent.ts";
+import type { BucketBackup } from "./read-contents.ts";
+
+export interface DeletionEvidence {
+  readonly deletions: readonly DetectedDeletion[];
+  /** Backups that supply markers, and values only for the keys that a mass deletion took. */
+  readonly backups: readonly BucketBackup[];
+}
+
+/** The number of snapshots that are searched in each direction. */
+const maxSnapshots = 100;
+
+/**
+ * Finds two more backups for each mass deletion. The one that detected it keeps its markers after a compaction or a
+ * partial undo has removed them. The one before its first deletions has the keys whose removal new keys concealed.
+ * Throws the store's errors.
+ */
+export async function findDeletionEvidence(
+  backups: readonly BucketBackup[],
+  detected: readonly DetectedDeletion[],
+): Promise<DeletionEvidence> {
+  const sources = backups.flatMap(({ source }) => (source instanceof RepositorySource ? source : []));
+  const deletions: DetectedDeletion[] = [];
+  const extra: RepositorySource[] = [];
+  for (const deletion of detected) {
+    const source = sources.find(({ state }) => state.deletedUpTo === deletion.upTo);
+    if (!source) {
+      deletions.push(deletion);
+      continue;
+    }
+    const { repository, state } = source;
+    const snapshots = (await repository.snapshots()).filter(({ shard }) => isInShard(state.entry, shard));
+    const earliest = await backupBeforeDeletions(repository, snapshots, state.entry);
+    const detecting = await firstBackupThrough(repository, snapshots, state.entry, deletion.upTo);
+    deletions.push({ ...deletion, earliest: earliest?.lastSequence });
+    for (const entry of [earliest, detecting]) {
+      const isRead = [...sources, ...extra].some((other) => isDeepStrictEqual(other.state.entry.record, entry?.record));
+      if (entry && !isRead) extra.push(new RepositorySource(repository, { entry }));
+    }
+  }
+  return { deletions, backups: extra.map((source) => ({ source })) };
+}
+
+/** A loss without markers may be the start of a deletion that continues with markers. Pure. */
+export function deletionAfterLoss(backups: readonly BucketBackup[]): readonly DetectedDeletion[] {
+  const states = backups.flatMap(({ source, isAfterLoss }) => {
+    if (!(source instanceof RepositorySource)) return [];
+    // The check after an undo passes only backups from before a loss, and leaves `isAfterLoss` unset.
+    return source.state.isBeforeLoss || isAfterLoss === undefined ? source.state : [];
+  });
+  const after = states.at(-1)?.entry.lastSequence;
+  return after === undefined ? [] : [{ after, upTo: after }];
+}
+
+async function* entriesIn(repository: Repository, snapshots: readonly SnapshotName[], bucket: StreamEntry) {
+  for (const name of snapshots.slice(0, maxSnapshots)) {
+    const entry = (await readUndamaged(repository, name))?.streams.find((other) => keyOf(other) === keyOf(bucket));
+    if (entry) yield entry;
+  }
+}
+
+async function firstBackupThrough(
+  repository: Repository,
+  snapshots: readonly SnapshotName[],
+  start: StreamEntry,
+  sequence: number,
+): Promise<StreamEntry | undefined> {
+  const later = snapshots.filter(({ time }) => time.toISOString() > start.takenAt);
+  for await (const entry of entriesIn(repository, later, start)) {
+    if (entry.lastSequence >= sequence) return entry;
+  }
+  return undefined;
+}
+
+/** Walks back from `start` for about an hour, while each backup has new delete markers. */
+async function backupBeforeDeletions(
+  repository: Repository,
+  snapshots: readonly SnapshotName[],
+  start: StreamEntry,
+): Promise<StreamEntry | undefined> {
+  const earlier = snapshots.filter(({ time }) => time.toISOString() <= start.takenAt).reverse();
+  let oldest = start;
+  let record = await repository.readRecord(start.record);
+  for await (const entry of entriesIn(repository, earlier, start)) {
+    if (entry.lastSequence === oldest.lastSequence) continue;
+    const previous = await repository.readRecord(entry.record).catch(unlessUnreadable);
+    if (!previous) break;
+    // Deletions that were a loss of their own have been undone or released, or are still open.
+    const followsLoss =
+      record.keyLevel?.fall?.isReported || record.before.some(({ takenAt }) => takenAt >= previous.takenAt);
+    if (followsLoss || deletionsAfter(record.segments, record.live, previous.through) === 0) break;
+    [oldest, record] = [entry, previous];
+    if (Date.parse(start.takenAt) - Date.parse(entry.takenAt) > hourMs) break;
+  }
+  return oldest === start ? undefined : oldest;
+}

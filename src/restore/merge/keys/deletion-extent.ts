@@ -1,0 +1,119 @@
+import { hourMs } from "../../../time/duration.ts";
+
+/** The sequences between which a mass deletion was detected. It may have begun earlier and ended later. */
+export interface DetectedDeletion {
+  /** The last sequence of the backup before it. */
+  readonly after: number;
+  /** Equal to `after` for a loss that left no markers, such as a deletion whose markers were compacted at once. */
+  readonly upTo: number;
+  /** Set if deletions also preceded that backup: the last sequence of the backup before those. */
+  readonly earliest?: number | undefined;
+}
+
+/** The last delete marker of a key or an object. */
+export interface DeleteMarker {
+  readonly name: string;
+  readonly sequence: number;
+  readonly timeMs: number;
+  /** The key has a value in the backups before the loss. */
+  readonly hadValue: boolean;
+}
+
+/**
+ * `accident`: the mass deletion wrote the marker. `unrelated`: the application did, at another time. `uncertain`: either
+ * may have, so the operator decides.
+ */
+export type MarkerCause = "accident" | "uncertain" | "unrelated";
+
+/** The pace is the time that this many consecutive deletions take. */
+const batchSize = 10;
+/** Deletions still count as bulk at a fifth of the accident's pace, or at a batch per second. */
+const [maxSlowdown, minBatchMs] = [5, 1_000];
+/** A script may stall for this long without having ended. */
+const minPauseMs = 5 * 60_000;
+
+/**
+ * Finds which keys a mass deletion took, by name and by the server's times of their markers. A backup only counts keys,
+ * so new keys can hide the start or the end of a deletion from it. Pure.
+ */
+export function classifyMarkers(
+  markers: readonly DeleteMarker[],
+  { after, upTo, earliest = after }: DetectedDeletion,
+): ReadonlyMap<DeleteMarker, MarkerCause> {
+  const sorted = markers.filter(({ sequence }) => sequence > earliest).sort((a, b) => a.sequence - b.sequence);
+  const earlier = sorted.filter(({ sequence }) => sequence <= after);
+  const detected = sorted.filter(({ sequence }) => sequence > after && sequence <= upTo);
+  const later = sorted.filter(({ sequence }) => sequence > upTo);
+  if (detected.length === 0) {
+    // If its markers are gone, nothing shows when the deletion ended. If it never had any, only bulk can continue it.
+    const suspects = upTo > after ? later : inBatches(withValue(later), minBatchMs);
+    return new Map(suspects.map((marker) => [marker, "uncertain"]));
+  }
+
+  const paceMs = medianBatchMs(withValue(detected));
+  const batchMs = Math.max(minBatchMs, maxSlowdown * paceMs);
+  const pauseMs = Math.max(minPauseMs, batchMs);
+  const bulk = new Set([earlier, withValue(detected), withValue(later)].flatMap((group) => inBatches(group, batchMs)));
+  const detectedBulk = detected.filter((marker) => bulk.has(marker));
+  const run = detectedBulk.length > 0 ? largestRun(detectedBulk, Math.max(hourMs, batchMs)) : detected;
+  const [first, last] = [run[0], run.at(-1)] as [DeleteMarker, DeleteMarker];
+
+  const causes = new Map<DeleteMarker, MarkerCause>();
+  const stragglers = detected.filter(({ timeMs }) => timeMs > last.timeMs + pauseMs);
+  for (const marker of detected) causes.set(marker, "accident");
+  // Many of them may be a slower accident that followed a routine cleanup.
+  const areStragglersMany = withValue(stragglers).length >= batchSize;
+  for (const marker of stragglers) causes.set(marker, areStragglersMany ? "uncertain" : "unrelated");
+
+  let endMs = last.timeMs;
+  for (const marker of later) {
+    const gapMs = marker.timeMs - endMs;
+    const continues = marker.hadValue && gapMs <= (bulk.has(marker) ? pauseMs : paceMs);
+    if (continues) endMs = marker.timeMs;
+    const isSuspect = gapMs <= pauseMs || bulk.has(marker);
+    causes.set(marker, continues ? "accident" : isSuspect ? "uncertain" : "unrelated");
+  }
+
+  // The backup before the loss accepted the earlier deletions, so only an uninterrupted run is restored unasked.
+  let [startMs, bulkStartMs] = [first.timeMs, first.timeMs];
+  for (const marker of earlier.toReversed()) {
+    const continues = startMs - marker.timeMs <= paceMs;
+    const isSuspect = bulkStartMs - marker.timeMs <= pauseMs;
+    if (continues) startMs = marker.timeMs;
+    if (continues || (isSuspect && bulk.has(marker))) bulkStartMs = marker.timeMs;
+    causes.set(marker, continues ? "accident" : isSuspect ? "uncertain" : "unrelated");
+  }
+  return causes;
+}
+
+/** Locks and other short-lived keys must not set the pace. */
+const withValue = (markers: readonly DeleteMarker[]): DeleteMarker[] => markers.filter(({ hadValue }) => hadValue);
+
+/** The duration of each window of `batchSize` consecutive markers. */
+const batchDurations = (markers: readonly DeleteMarker[]): number[] =>
+  markers.slice(batchSize - 1).map(({ timeMs }, index) => timeMs - (markers[index] as DeleteMarker).timeMs);
+
+function medianBatchMs(markers: readonly DeleteMarker[]): number {
+  const durations = batchDurations(markers).sort((a, b) => a - b);
+  return durations[Math.floor(durations.length / 2)] ?? 0;
+}
+
+/** The markers that belong to a window of at most `maxMs`. */
+function inBatches(markers: readonly DeleteMarker[], maxMs: number): DeleteMarker[] {
+  const durations = batchDurations(markers);
+  let batchEnd = 0;
+  return markers.filter((_, index) => {
+    if ((durations[index] ?? Number.POSITIVE_INFINITY) <= maxMs) batchEnd = index + batchSize;
+    return index < batchEnd;
+  });
+}
+
+/** The longest run of markers without a pause of more than `maxPauseMs`. The later one wins a tie. */
+function largestRun(markers: readonly DeleteMarker[], maxPauseMs: number): readonly DeleteMarker[] {
+  let [start, largestStart, largestEnd] = [0, 0, 0];
+  for (const [index, { timeMs }] of markers.entries()) {
+    if (timeMs - (markers[index - 1]?.timeMs ?? timeMs) > maxPauseMs) start = index;
+    if (index + 1 - start >= largestEnd - largestStart) [largestStart, largestEnd] = [start, index + 1];
+  }
+  return markers.slice(largestStart, largestEnd);
+}
