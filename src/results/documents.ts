@@ -11,6 +11,7 @@ import type { ChangeOutcomeJson, ClusterPlanJson, RecoveryOutcomeJson } from "./
 import type { ClusterStatusJson, ExaminationJson } from "./cluster-status-json.ts";
 import type { ConvertedStreamJson, ExtractedStreamJson } from "./edit-result-json.ts";
 import type { FollowEventJson } from "./follow-event-json.ts";
+import type { KeyVersionsJson } from "./key-versions-json.ts";
 import type { BucketEntryJson, MessageJson } from "./message-json.ts";
 import type { CopiedSnapshotJson, ImportedSetJson, RunResultJson } from "./repository-json.ts";
 import type { ShownRestoreEvent } from "./restore-plan-json.ts";
@@ -87,7 +88,7 @@ export interface Documents {
   /** Events, a result for each stream, and a summary last. @title relight [stream] restore --json */
   "stream-restore": EventJson<ShownRestoreEvent> | RestoreResultJson | Ended<"stream restore" | "restore">;
   /** Events, the result of the stream, and a summary last. @title relight undo --json */
-  undo: EventJson<ShownRestoreEvent> | RestoreResultJson | Ended<"undo">;
+  undo: EventJson<ShownRestoreEvent> | RestoreResultJson | KeyVersionsJson | Ended<"undo">;
   /** @title relight web --json, relight web user --json */
   web: { readonly type: "page"; readonly address: string } | Ended<"web" | "web user">;
   /** What people began on the page, and how it ended, oldest first. @title relight web changes --json */

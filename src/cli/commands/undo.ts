@@ -20,7 +20,8 @@ import { toSiteOption } from "../options/site-choice.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
-import { type UndoEvent, type UndoResult, undoRenderer } from "../output/undo-report.ts";
+import { type UndoWithVersions, undoWithVersionsRenderer } from "../output/key-versions-report.ts";
+import type { UndoEvent } from "../output/undo-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
@@ -58,7 +59,7 @@ export function registerUndo(parent: Command): void {
           "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
           "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +
           "A KV bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
-          "that were overwritten or deleted need --at.\n\n" +
+          "that were overwritten or deleted need --at. With --key alone, it lists their earlier versions and exits with code 3.\n\n" +
           "With --consumer, it puts a consumer back where it was before it was deleted or created again, or at the time of --at.\n" +
           "No message is changed. The server resets the consumer if it can, and otherwise the stream is built again.\n" +
           "If the reset fails, add --no-append to rebuild the stream instead.",
@@ -84,6 +85,7 @@ export function registerUndo(parent: Command): void {
       "undo ORDERS --append",
       "undo ORDERS --at 2026-12-18T03:10:00Z --dry-run",
       "undo ORDERS --consumer ship",
+      "undo KV_conf --key db.host",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
@@ -94,7 +96,7 @@ export function registerUndo(parent: Command): void {
       validate: () => checkFlags(stream, flags),
       call: (context) => undo(context, stream, flags),
       exitCode: ({ exitCode }) => exitCode,
-      renderer: undoRenderer,
+      renderer: undoWithVersionsRenderer,
     }),
   );
 }
@@ -128,7 +130,11 @@ function checkFlags(stream: string | undefined, { at, key, cancel, consumer, tai
   }
 }
 
-async function undo(context: CommandContext<UndoEvent>, stream: string | undefined, flags: Flags): Promise<UndoResult> {
+async function undo(
+  context: CommandContext<UndoEvent>,
+  stream: string | undefined,
+  flags: Flags,
+): Promise<UndoWithVersions> {
   keepHeapSmall();
   collectSooner();
   const { command, signal, use, onEvent } = context;
@@ -152,12 +158,15 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
   const restores = async (): Promise<StreamsToRestore> => {
     return { repository: (await open()).repository, snapshot: "latest", at: flags.at, streams: [stream ?? ""] };
   };
-  return await withSession<UndoResult>(context, { pending, restores }, async (connected) => {
+  return await withSession<UndoWithVersions>(context, { pending, restores }, async (connected) => {
     const { repository, route } = await open(connected.session);
     if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
     if (flags.cancel) return { ...(await cancelStream(connected, repository, stream, flags)), route };
     const own = safetyDir ? { ...flags, safetyDir } : flags;
-    return { ...(await undoStream({ ...connected, onEvent }, repository, stream, own)), route };
+    const undone = await undoStream({ ...connected, onEvent }, repository, stream, own);
+    if (!flags.key || flags.at) return { ...undone, route };
+    const { withKeyVersions } = await import("../undo-key-versions.ts");
+    return { ...(await withKeyVersions(connected, repository, undone, flags.key, stream)), route };
   });
 }
 
