@@ -3,6 +3,7 @@ import { runNamed } from "../run-named.ts";
 
 await runNamed("bench", import.meta.url, {
   archive: ["archive.ts", "verifying, editing and converting archives"],
+  audit: ["audit.ts", "what the audit events of 5,000 API requests a second cost the agent"],
   directory: ["directory.ts", "backups into directories and their restores, beside the nats CLI"],
   follow: ["follow.ts", "what a follower promises"],
   growth: ["growth.ts", "what a backup costs after thousands of others"],

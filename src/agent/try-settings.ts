@@ -60,6 +60,7 @@ export async function trySettings(
       },
       siteName: settings.siteName,
       allowEmpty: true,
+      auditEvents: settings.auditEvents,
       isCovered: (stream) => isCovered(stream),
     }),
   );
@@ -103,11 +104,15 @@ export async function trySettings(
     ["page", async () => (await preparing).address(listen.port)],
   );
   const ofSite = checks.flatMap(({ name, text, error }) => (name === "site" ? { what: name, text, error } : []));
+  const ofPermissions = checks
+    .filter(({ name, warning }) => name === "permissions" && warning !== undefined)
+    .map(({ name, text, warning }) => ({ what: name, text, warning, error: undefined }));
   const tried = [
     ...repositories,
     ...ofAccounts,
     ...ofSite,
     ...warned,
+    ...ofPermissions,
     ...(source ? await otherAgent(context, source, settings, found.filter(isCovered)) : []),
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
     ...(await tryDrills(settings, source)),

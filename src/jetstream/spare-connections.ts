@@ -1,3 +1,4 @@
+import { isRelightError } from "../errors.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import type { Wire } from "./wire/wire.ts";
 
@@ -12,7 +13,7 @@ export function markAsSpare(connection: Wire): void {
   void connection.closed().then(() => spareConnections.delete(connection));
 }
 
-/** Connects. At a connection limit, it closes the spare connections and tries once more. */
+/** Connects. If that fails, it closes the spare connections and tries once more. */
 export async function withSpareSlots<Connection>(
   context: Context,
   connect: () => Promise<Connection>,
@@ -22,8 +23,9 @@ export async function withSpareSlots<Connection>(
   try {
     return await connect();
   } catch (error) {
-    const isAtLimit = error instanceof Error && /maximum (?:account active )?connections exceeded/i.test(error.message);
-    if (!isAtLimit || (!hadSpare && spareConnections.size === 0)) throw error;
+    // A server at its limit may close the socket before the client has read the reason.
+    const mayBeAtLimit = isRelightError(error, "CONNECT_FAILED");
+    if (!mayBeAtLimit || (!hadSpare && spareConnections.size === 0)) throw error;
     await Promise.allSettled([...spareConnections].map((connection) => connection.close()));
     await clockOf(context).sleep(releaseMs, context.signal);
     return await connect();

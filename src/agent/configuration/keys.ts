@@ -144,6 +144,11 @@ export const choiceKeys = {
   ),
   exclude: optional(list(of.stream), '["TMP_*"]', "Not these streams."),
   "expect purges": optional(list(of.stream), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
+  "audit events": optional(
+    of.truth,
+    "false",
+    "Subscribes to the servers' API audit events, to detect purges within seconds. Default: true.",
+  ),
 } satisfies Keys;
 
 /** What the backups promise. */
@@ -170,11 +175,6 @@ export const keys = {
   ...siteNameKeys,
 
   ...choiceKeys,
-  "audit events": optional(
-    of.truth,
-    "false",
-    "Subscribes to the servers' API audit events, to detect purges within seconds. Default: true.",
-  ),
   shard: optional(
     of.shard,
     "0/4",

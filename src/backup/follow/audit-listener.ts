@@ -205,7 +205,7 @@ export class AuditListener {
   #warnOfPermission(account: string): void {
     if (this.#hasWarnedOfPermission) return;
     this.#hasWarnedOfPermission = true;
-    const message = `purges of work queues and interest streams will not be detected${inAccount(account)}`;
+    const message = `purges of queues will not be detected${inAccount(account)}`;
     const hint = `Allow the backup user to subscribe to "${auditSubject}".`;
     this.#options.onWarning(new RelightError("PERMISSION_DENIED", message, { hint }));
   }

@@ -1,7 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import { isLargeLoss } from "../loss/loss-threshold.ts";
-import { PurgeWindow, purgeWindowMs } from "./purge-window.ts";
+import { loopGapMs, PurgeWindow, purgeWindowMs } from "./purge-window.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
 /** A stream's state after its events. `unknown`: the request for it failed. */
@@ -15,11 +15,13 @@ interface Pending {
 
 /** A check waits for the end of a burst of purges, but not for long. */
 const settleMs = { quiet: 300, max: 1_200 };
+/** The alarm for a loop of purges has been raised, so its rest can wait longer. */
+const loopSettleMs = { quiet: loopGapMs, max: 8_000 };
 /** A stream whose purges look small is checked at most this often. */
 const recheckMs = 5_000;
 /** Limits the records of a stream that is emptied again and again. Later purges are added up, not dropped. */
-const recordRate = { burst: 5, intervalMs: 60_000 };
-const maxServers = 8;
+const recordRate = { burst: 6, intervalMs: 60_000 };
+const maxServers = 16;
 
 /** Decides which events of one stream are recorded, and when. It does no I/O. Times are by the monotonic clock. */
 export class AuditedStream {
@@ -49,7 +51,8 @@ export class AuditedStream {
   get isUrgent(): boolean {
     const remaining = this.#lastCheck?.remaining ?? 0;
     return [...this.#pendingByServer.values()].some(
-      ({ purges, deletion }) => deletion !== undefined || isLargeLoss(purges.messages, purges.messages + remaining),
+      ({ purges, deletion }) =>
+        deletion !== undefined || purges.continuesLoss || isLargeLoss(purges.messages, purges.messages + remaining),
     );
   }
 
@@ -59,7 +62,9 @@ export class AuditedStream {
 
   isDue(now: number): boolean {
     if (this.#uncheckedSince === undefined || !this.#records.hasToken(now)) return false;
-    const isSettled = now - this.#lastEventAt >= settleMs.quiet || now - this.#uncheckedSince >= settleMs.max;
+    const isLoop = [...this.#pendingByServer.values()].some(({ purges }) => purges.continuesLoss);
+    const { quiet, max } = isLoop ? loopSettleMs : settleMs;
+    const isSettled = now - this.#lastEventAt >= quiet || now - this.#uncheckedSince >= max;
     return isSettled && (this.isUrgent || now - this.lastCheckAt >= recheckMs);
   }
 
@@ -78,26 +83,23 @@ export class AuditedStream {
       const { purges, deletion } = pending;
       const isRecreated = deletion !== undefined && info !== undefined && isCreatedAfter(info, deletion);
       const isOtherStream = info !== undefined && !isRecreated && !isHostedBy(info, server);
-      const purge = isOtherStream ? undefined : purges.takeLargeLoss(isRecreated ? 0 : remaining);
-      if (purge) events.push(purge);
+      if (!isOtherStream) events.push(...purges.takeLoss(isRecreated ? 0 : remaining));
       if (deletion && (isRecreated || !info)) events.push(deletion);
       pending.deletion = undefined;
       purges.expire(requestedAt);
-      if (isOtherStream || purges.messages === 0) this.#pendingByServer.delete(server);
+      if (isOtherStream) this.#pendingByServer.delete(server);
     }
     this.#lastCheck = { at: requestedAt, remaining };
-    const hasNewerEvents = this.#lastEventAt > requestedAt && this.#pendingByServer.size > 0;
+    const hasPurges = [...this.#pendingByServer.values()].some(({ purges }) => purges.messages > 0);
+    const hasNewerEvents = hasPurges && this.#lastEventAt > requestedAt;
     this.#uncheckedSince = hasNewerEvents ? this.#lastEventAt : undefined;
     if (events.length > 0) this.#records.take(requestedAt);
     return events.sort((a, b) => a.at.localeCompare(b.at));
   }
 }
 
-/** The two times can come from different servers of a cluster. */
-const clockSkewMs = 1_000;
-
-const isCreatedAfter = ({ created }: StreamInfo, { at }: AuditEvent): boolean =>
-  Date.parse(created) >= Date.parse(at) - clockSkewMs;
+/** Clock skew in a cluster can hide a quick re-creation. The next regular backup still finds it. */
+const isCreatedAfter = ({ created }: StreamInfo, { at }: AuditEvent): boolean => Date.parse(created) >= Date.parse(at);
 
 /** A stream's leader answers its purges. This tells a leaf node's stream from the hub's if neither has a domain. */
 function isHostedBy({ cluster }: StreamInfo, server: string): boolean {

@@ -14,21 +14,18 @@ interface Batch {
 export const purgeWindowMs = 10_000;
 const batchMs = 1_000;
 /** A client's purges belong to one loop if they are at most this far apart. */
-const loopGapMs = 2_000;
+export const loopGapMs = 2_000;
+/** Small purges count as the rest of a loop for this long. After that they are routine. */
+const maxLoopMs = 30_000;
 const maxBatches = 64;
-
-const sumOf = (batches: readonly Batch[]): number =>
-  Math.min(
-    batches.reduce((sum, { messages }) => sum + messages, 0),
-    Number.MAX_SAFE_INTEGER,
-  );
 
 /** The recent purges of one stream that have not been recorded, in bounded memory. */
 export class PurgeWindow {
   #batches: Batch[] = [];
+  #recorded: { readonly last: Batch; readonly largeAt: number } | undefined;
 
   get messages(): number {
-    return sumOf(this.#batches);
+    return this.#batches.reduce((sum, { messages }) => sum + messages, 0);
   }
 
   add(purge: AuditEvent, now: number): void {
@@ -36,7 +33,7 @@ export class PurgeWindow {
     const last = this.#batches.at(-1);
     const continuesLast = last && now - last.startedAt < batchMs && isDeepStrictEqual(last.first.client, purge.client);
     if (last && (continuesLast || this.#batches.length >= maxBatches)) {
-      last.messages += messages;
+      last.messages = Math.min(last.messages + messages, Number.MAX_SAFE_INTEGER);
       last.endedAt = now;
     } else this.#batches.push({ first: purge, startedAt: now, endedAt: now, messages });
   }
@@ -46,23 +43,32 @@ export class PurgeWindow {
     this.#batches = this.#batches.filter(({ endedAt }) => now - endedAt <= purgeWindowMs);
   }
 
+  /** Whether the purges are the rest of a loop that has been recorded. An undo must cover them, however small. */
+  get continuesLoss(): boolean {
+    const [first] = this.#batches;
+    if (!first || !this.#recorded || first.startedAt - this.#recorded.largeAt > maxLoopMs) return false;
+    return isSameLoop(this.#recorded.last, first);
+  }
+
   /**
-   * Empties the window and returns its purges as one event, if they are a large loss. `remaining`: the messages that the
-   * stream still has.
+   * Empties the window and returns its purges, if they are a loss. `remaining`: the messages that the stream still has.
    *
-   * The event's time decides which state an undo restores. So an earlier routine purge is left out if a later purge is
-   * large by itself, unless both are part of one loop.
+   * The first event's time decides which state an undo restores. So an earlier routine purge is left out if a later
+   * purge is large by itself, unless both are part of one loop.
    */
-  takeLargeLoss(remaining: number): AuditEvent | undefined {
+  takeLoss(remaining: number): readonly AuditEvent[] {
+    const { continuesLoss, messages } = this;
     const batches = this.#batches;
-    const total = remaining + this.messages;
-    if (!isLargeLoss(this.messages, total)) return undefined;
-    const firstLarge = batches.findIndex(({ messages }) => isLargeLoss(messages, total));
-    let start = Math.max(firstLarge, 0);
+    const last = batches.at(-1);
+    const total = remaining + messages;
+    const isLarge = isLargeLoss(messages, total);
+    if (!last || !(isLarge || continuesLoss)) return [];
+    const firstLarge = batches.findIndex((batch) => isLargeLoss(batch.messages, total));
+    let start = continuesLoss ? 0 : Math.max(firstLarge, 0);
     while (isSameLoop(batches[start - 1], batches[start])) start--;
-    const loss = batches.slice(start);
     this.#batches = [];
-    return loss[0] && { ...loss[0].first, messages: sumOf(loss) };
+    this.#recorded = { last, largeAt: isLarge ? last.endedAt : (this.#recorded?.largeAt ?? 0) };
+    return batches.slice(start).map((batch) => ({ ...batch.first, messages: batch.messages }));
   }
 }
 

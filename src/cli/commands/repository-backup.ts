@@ -91,7 +91,7 @@ export function registerRepositoryBackup(parent: Command): void {
     keepHeapSmall();
     const validate = (): void => {
       checkSiteFlags(command, { isWhole: streams.length === 0 });
-      if (!flags.auditEvents && !flags.follow)
+      if (command.getOptionValueSource("auditEvents") === "cli" && !flags.follow)
         throw new RelightError("USAGE", `${Flag.noAuditEvents} needs ${Flag.follow}`);
       if (command.getOptionValueSource("snapshotEvery") !== "cli") return;
       if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} needs ${Flag.follow}`);

@@ -175,12 +175,13 @@ export const placeOf = (address: string): string =>
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges that it expects. */
 function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {
-  const { streams, exclude, "expect purges": expectPurges } = readChoice(file);
+  const { streams, exclude, "expect purges": expectPurges, "audit events": auditEvents } = readChoice(file);
   const add = (option: string, names: readonly string[] | undefined): void => {
     if (names && hasOption(command, option))
       command.setOptionValue(option, [...(command.getOptionValue(option) ?? []), ...names]);
   };
   add("expectPurges", expectPurges);
+  if (auditEvents === false && hasOption(command, "auditEvents")) command.setOptionValue("auditEvents", false);
   if (command.args.length > 0) return;
   add("exclude", exclude);
   if (streams && hasAllAccounts && command.registeredArguments.length > 0) command.processedArgs[0] = streams;

@@ -30,7 +30,7 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
       return coveredAccounts(site, withIdentities(settings.targets, site));
     },
   });
-  const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true }, []));
+  const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true, auditEvents: false }, []));
   const failed = checks.find(({ error }) => error && error.code !== "STREAM_OFFLINE");
   if (failed?.error && settings.site?.allAccounts) {
     const hint = `Give a user of it with ${Flag.accountContext}, add its signing key to the directory of ${Flag.signingKeys}, or leave the account out with ${Flag.exclude}.`;

@@ -12,12 +12,15 @@ import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { auditWarning, isAuditDenied } from "./check-audit.ts";
 import { checkPermissions } from "./check-permissions.ts";
 import type { ClockReading } from "./clocks.ts";
 import { attempt, type CheckResult } from "./setup-check.ts";
 
 export interface AccountRules {
   readonly allowEmpty?: boolean | undefined;
+  /** Warn if the user may not subscribe to audit events. Default: true. */
+  readonly auditEvents?: boolean | undefined;
   /** Whether a backup would read this stream. Default: all. */
   readonly isCovered?: ((stream: { readonly account: string; readonly stream: string }) => boolean) | undefined;
 }
@@ -38,8 +41,11 @@ export async function* checkAccounts(
   for (const { account, error } of [...gaps, ...unreachable]) {
     yield { name: "server", account, text: `${account}: ${error.message}`, error };
   }
+  const withoutAudit: string[] = [];
   const checked = readAhead(sessions, atOnce, async ({ account, session }) => {
     const checks = await checkAccount(context, session.api, rules, clocks);
+    if (rules.auditEvents !== false && (await isAuditDenied(session.api)))
+      withoutAudit.push(site?.names.nameOf(account) ?? account);
     if (!site) return checks.map((check) => ({ ...check, account }));
     // One line is enough for each account of a site.
     return checks
@@ -47,6 +53,7 @@ export async function* checkAccounts(
       .map((check) => ({ ...check, account, text: `${account}: ${check.text}` }));
   });
   for await (const checks of checked) yield* checks;
+  if (withoutAudit.length > 0) yield auditWarning(site || sessions.length > 1 ? withoutAudit.sort() : []);
 }
 
 async function describeSite({ survey, lacksWayInto }: ListedSite): Promise<string> {
