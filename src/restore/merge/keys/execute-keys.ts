@@ -135,7 +135,7 @@ function awaitsDecision({ stream, kind, keys }: KeysPlan): RelightError | undefi
     `skipped ${countText(count, entryWord(kind))} of "${stream}" (${uncertainReason})`,
     {
       context: { stream, left: count },
-      hint: hintWith`To restore them: ${restore}\nTo accept the deletions: ${release}`,
+      hint: hintWith`To restore them:\n  ${restore}\nTo accept the deletions:\n  ${release}`,
     },
   );
 }
