@@ -359,7 +359,7 @@ describe("the surroundings of an undo", () => {
     await purgeStream(stage.nc, "Q");
     await stage.expect(0, "undo", "Q", "--append", "--yes");
     await purgeStream(stage.nc, "Q");
-    assert.doesNotMatch(await stage.expect(0, "undo", "Q", "--append", "--dry-run"), /back already/);
+    assert.doesNotMatch(await stage.expect(3, "undo", "Q", "--append", "--dry-run"), /back already/);
     await stage.expect(0, "undo", "Q", "--append", "--yes", "--to", moment);
     assert.deepEqual(await stage.texts("Q"), old);
   });
