@@ -25,7 +25,7 @@ const order: Readonly<Record<string, string>> = {
   maintenance: "server-configs check overview sites release copy verify inspect",
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
-  restore: "site target mqtt losses choose merge create job swap journal send plan",
+  restore: "site target mqtt versions losses choose merge create job swap journal send plan",
   "restore/job": "around",
   "restore/journal": "safety pending",
   "restore/send": "copies publish compare",

@@ -72,6 +72,21 @@ it("a restart only warns of a stream in memory, which an undo brings back, but i
   await stage.expect(16, "backup");
 });
 
+it("lists a memory stream that a restart has emptied, also after retention and until it is undone", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  await stage.create("CACHE", { storage: "memory" });
+  const old = await stage.publish("CACHE.a", "old", 5);
+  await stage.expect(0, "backup");
+  await stage.servers[0]?.restart();
+  await eventually(() => stage.create("CACHE", { storage: "memory" }));
+  await stage.expect(0, "backup");
+  await stage.expect(0, "forget", "--keep-last", "1");
+  assert.match(await stage.expect(0, "undo"), /CACHE is in memory, and a server restart emptied it/);
+  await stage.expect(0, "undo", "CACHE", "--yes");
+  assert.deepEqual(await stage.texts("CACHE"), old);
+  assert.doesNotMatch(await stage.expect(0, "undo"), /CACHE/);
+});
+
 it("a restore of all streams creates one whose messages have all expired, with its consumers", async () => {
   await using stage = await UndoStage.start({ version: "2.14" });
   await stage.create("BRIEF", { max_age: 50e9, duplicate_window: 1e9 });

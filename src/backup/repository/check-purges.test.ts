@@ -44,9 +44,10 @@ const relight = ({ server, store }: RepositoryStory, ...words: readonly string[]
     ...(words[0] === "status" ? [] : ["-s", server.server.url]),
   ]);
 
-async function undo(story: RepositoryStory): Promise<void> {
+async function undo(story: RepositoryStory): Promise<string> {
   const { code, stdout, stderr } = await relight(story, "undo", "JOBS", "--yes");
   assert.equal(code, 0, stdout + stderr);
+  return stdout;
 }
 
 /** Finishes all waiting jobs, and returns their sequences. */
@@ -71,6 +72,7 @@ describe("the purge of a queue, with its audit event", () => {
     // These wait for a retry, which no counter can tell from finished jobs.
     await fetchMessages(story.server.nc, "JOBS", "worker", 90);
     await story.backUp();
+    await story.publish("JOBS", 3);
     const event = await purge(story);
     assert.deepEqual(await lossCodes(story), []);
     await recordAuditEvents(story.repository, [event]);
@@ -81,10 +83,10 @@ describe("the purge of a queue, with its audit event", () => {
 
     const status = await relight(story, "status");
     assert.equal(status.code, 1, status.stdout);
-    const text = `JOBS was purged at ${event.at.slice(11, 19)} UTC by user "deploy": 90 messages removed`;
+    const text = `JOBS was purged at ${event.at.slice(11, 19)} UTC by user "deploy": 93 messages removed`;
     assert.ok(status.stdout.replace(/\s+/g, " ").includes(text), status.stdout);
     assert.ok((await relight(story, "undo")).stdout.replace(/\s+/g, " ").includes(text));
-    await undo(story);
+    assert.match(await undo(story), /JOBS: (at least )?3 messages, written/);
     assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 95);
     assert.deepEqual((await story.backUp()).losses, []);
   });

@@ -89,7 +89,8 @@ export function registerUndo(parent: Command): void {
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
-      "was left out, or is wrong with a consumer, a copy or the room, 11 another process changes the stream, 130 cancelled.\n",
+      "was left out or needs attention, or you have to choose a time with --at, 11 another process changes the stream,\n" +
+      "130 cancelled.\n",
   );
   addSiteOptions(addConnectionOptions(command), "undo").action((stream: string | undefined, flags: Flags) =>
     performCommand(command, {

@@ -15,6 +15,14 @@ import type { Span } from "./losses-in-log.ts";
 import { massDeletionAccident } from "./mass-deletion.ts";
 import { lastStates, type Search, snapshotOf } from "./search.ts";
 
+/** A backup may have recorded why the stream is gone, unless a restore has created it again since. */
+async function deletionAccident(search: Search, last: StreamEntry): Promise<FoundAccident> {
+  const deletion = accident("vanished", last, await lastStates(search, last));
+  if (last.vanishedAt === null || search.since(last).length > 0) return deletion;
+  const audit = last.losses?.findLast(({ kind, backupAt }) => kind === "vanished" && backupAt === last.takenAt)?.audit;
+  return { ...deletion, ...(audit && { audit }), ...(last.isRestart && { isRestart: true }) };
+}
+
 /** The loss that the live stream shows against its last backup. `evenSmall`: also one of a few messages. */
 export async function accidentSinceBackup(
   search: Search,
@@ -22,7 +30,7 @@ export async function accidentSinceBackup(
   info: StreamInfo | undefined,
   evenSmall: boolean,
 ): Promise<FoundAccident | undefined> {
-  if (!info) return accident("vanished", last, await lastStates(search, last));
+  if (!info) return await deletionAccident(search, last);
   const known = await search.repository.readRecord(last.record);
   const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
   // A follower has the deletions too, so they are counted from the backup that it builds on.

@@ -140,7 +140,8 @@ export function accidentText({
   if (kind === "failed-to-load") return `${stream} ${happened[kind]}; its files are still on the server's disk`;
   if (mayHaveFailedToLoad) return `${stream} disappeared after ${ofBackup}. ${loadFailureWarning}`;
   if (isPartlyRestored) return `${stream} was restored with only a part of ${ofBackup}`;
-  if (audit) return `${stream} ${auditText(audit)}. Its last backup before that is from ${timeText(backup)}`;
+  const sequel = kind === "created-anew" ? ", and was created again" : "";
+  if (audit) return `${stream} ${auditText(audit)}${sequel}. Last backup before that: ${timeText(backup)}`;
   if (isRestart) return `${stream} is in memory, and a server restart emptied it after ${ofBackup}`;
   if (lowered) return `${stream} lost messages to a lower ${nameList(lowered)} after ${ofBackup}`;
   if (isUnclear) return `${stream} lacks messages of ${ofBackup}, which workers may have finished`;

@@ -39,6 +39,7 @@ import { formerPositions } from "./former-positions.ts";
 import { limitAccident } from "./limit-accident.ts";
 import { LossesInLog } from "./losses-in-log.ts";
 import { findQueuePurges, type QueueFindings, type QueueSearch, type UnprovenRemoval } from "./queue-purges.ts";
+import { restartAccident } from "./restart-accident.ts";
 import { withRestoredParts } from "./restored-parts.ts";
 import { lastStates, type Search } from "./search.ts";
 import { unreportedAccident } from "./unreported-accident.ts";
@@ -103,7 +104,8 @@ export class Accidents {
       // The undo of a stream that has lost its sequences places its consumers too.
       const former =
         info && !losses.some(changesSequences) ? await formerPositions(this.#search, entry, info, true) : [];
-      const streams = withLimit(queue?.purges ?? losses, lowered);
+      const restart = info && losses.length === 0 ? await restartAccident(this.#search, entry) : undefined;
+      const streams = withLimit([...(queue?.purges ?? losses), ...(restart ? [restart] : [])], lowered);
       const isUnverified = streams.length === 0 && queue?.unproven !== undefined;
       return { streams, consumers: consumerAccidents(entry, former), isUnverified };
     });
@@ -159,7 +161,8 @@ export class Accidents {
     const small =
       purges.length > 0
         ? undefined
-        : ((await accidentSinceBackup(this.#search, last, info, true)) ??
+        : ((await restartAccident(this.#search, last)) ??
+          (await accidentSinceBackup(this.#search, last, info, true)) ??
           (await unreportedAccident(this.#search, last, namedSearch.maxSnapshots)));
     const accidents = [...purges, small, lowered].filter((one) => one !== undefined);
     return accidents.length > 0
@@ -255,7 +258,7 @@ export class Accidents {
       const isLatest = accidents[index - 1]?.stream !== found.stream;
       if (!isLatest || found.kind !== "deleted") return found;
       if (failed.has(found.stream)) return { ...found, kind: "failed-to-load", server: location?.server };
-      return doubtful.has(keyOf(found)) ? { ...found, mayHaveFailedToLoad: true } : found;
+      return doubtful.has(keyOf(found)) && !found.audit ? { ...found, mayHaveFailedToLoad: true } : found;
     });
   }
 

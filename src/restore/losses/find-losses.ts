@@ -6,6 +6,7 @@ import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -71,6 +72,7 @@ export interface Loss {
   /** When a backup or a restore had seen the loss at the latest. Undefined: none has. */
   readonly seenAt: string | undefined;
   readonly isPartlyRestored?: boolean | undefined;
+  readonly audit?: AuditEvidence | undefined;
   /** An earlier restore has brought back this tail of the backup. */
   readonly earlierTail?: TailOfBackup | undefined;
 }
@@ -93,7 +95,7 @@ export async function findLosses(known: KnownBackups, search: LossSearch): Promi
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : own?.state.entry;
   if (!repository || !last) return [];
   const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
-  const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored }): Promise<Loss> => {
+  const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored, audit }): Promise<Loss> => {
     const seen =
       backup === last.takenAt || !read
         ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
@@ -108,6 +110,7 @@ export async function findLosses(known: KnownBackups, search: LossSearch): Promi
       backup,
       states,
       isPartlyRestored,
+      audit,
       seenAt,
       notBefore,
       earlierTail: isLostAgain ? undefined : earlierTail,

@@ -5,8 +5,10 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { historyCommand } from "../../repository/restores/restore-text.ts";
+import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
+import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accident.ts";
 import { entryWord } from "../plan/keys-plan.ts";
 import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
 import type { LossVerdict } from "./judge-loss.ts";
@@ -21,6 +23,8 @@ export interface JudgedLoss {
   readonly seenAt: string | undefined;
   /** An earlier restore has brought back a part, and so has covered the traces of the loss. */
   readonly isPartlyRestored?: boolean | undefined;
+  /** The request that caused it. */
+  readonly audit?: AuditEvidence | undefined;
   /** The restore has read that backup. */
   readonly isRead: boolean;
   readonly verdict: LossVerdict;
@@ -107,7 +111,13 @@ function lacking(facts: StreamFacts): Part[] {
     if (verdict === "given-up") return { reason: "later", backup, command };
     const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
     if (!missing || missing.count === 0) return [];
-    const part: Part = { reason: "missing", ...missing, backup, isOpen, command };
+    const part: Part = {
+      reason: "missing",
+      ...missing,
+      backup,
+      isOpen,
+      command: uncertainKeysCommand(facts) ?? command,
+    };
     return asHistory(facts, asRead(part, isRead), isOfTail ? facts.tail : isRead ? undefined : earlierTail);
   });
   if (!leftInSource || leftInSource.count === 0) return parts;
@@ -126,6 +136,12 @@ function lacking(facts: StreamFacts): Part[] {
       facts.tail,
     ),
   ];
+}
+
+/** A plain undo would skip the keys that may have been deleted on purpose again. */
+function uncertainKeysCommand({ plan: { keys }, typedName }: StreamFacts): SuggestedCommand | undefined {
+  if (!keys?.keys.some(({ reason }) => reason === uncertainReason)) return undefined;
+  return suggested`relight undo ${typedName} --key ${allKeysPattern(keys.kind)}`;
 }
 
 function asHistory(facts: StreamFacts, part: Part, tail: TailOfBackup | undefined): Part {
@@ -235,13 +251,25 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     const until = from === (source.state?.entry.takenAt ?? from) ? lostBy(facts, from, undefined) : facts.endedAt;
     return hasNone ? [] : [{ from, until, messages: counted }];
   }
-  return losses.flatMap(({ notBefore: from, seenAt, isRead, isPartlyRestored }) => {
+  return losses.flatMap(({ notBefore: from, seenAt, isRead, isPartlyRestored, verdict, audit }) => {
     // A plan counts for all backups together, and from the sequences of the live stream.
     const isCounted = isRead && losses.length === 1 && !isPartlyRestored;
-    return isCounted && hasNone
-      ? []
-      : { from, until: lostBy(facts, from, seenAt), messages: isCounted ? counted : null };
+    if (isCounted && hasNone) return [];
+    const isDated = audit !== undefined && audit.requests === undefined && audit.at > from;
+    const gap = { from, until: lostBy(facts, from, isDated ? audit.at : seenAt), messages: isCounted ? counted : null };
+    const atLeast = isCounted && verdict === "back" && counted === null ? countPurgedWithoutBackup(facts, audit) : 0;
+    return atLeast > 0 ? { ...gap, atLeast } : gap;
   });
+}
+
+/** A lower bound, because the backup may also have jobs that were finished before the purge. */
+function countPurgedWithoutBackup(
+  { plan: { merge }, unreadable, returned }: StreamFacts,
+  audit: AuditEvidence | undefined,
+): number {
+  if (!merge || audit?.messages === undefined) return 0;
+  const withoutRoom = merge.removedAgain.reduce((sum, { messages }) => sum + messages, 0);
+  return audit.messages - returned - unreadable - withoutRoom;
 }
 
 /** The earliest time at which the loss is known to have happened. */

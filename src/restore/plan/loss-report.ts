@@ -74,7 +74,7 @@ export interface DataGap extends OfStream {
   readonly endsAtRestore?: true | undefined;
   /** Null: unknown, and perhaps none. */
   readonly messages: number | null;
-  /** If the number is unknown: so many were seen in the stream. */
+  /** If the number is unknown: so many were seen in the stream, or counted by a purge. */
   readonly atLeast?: number | undefined;
   /** The stream has no backup at all, so the gap is all that it had. */
   readonly hasNoBackup?: boolean | undefined;

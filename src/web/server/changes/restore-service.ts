@@ -347,6 +347,8 @@ function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocume
     return [{ text: "Nothing differs from what was there at that moment", hint: "Pick an earlier moment or value." }];
   }
   const hint = "Pick an earlier moment or backup, and restore that into the stream.";
+  if (!chosen.choices.endsLoss && (chosen.unproven || plan.merge?.consumed))
+    return [{ text: `Cannot tell whether the missing jobs of ${plan.stream} were finished or purged`, hint }];
   const kept = plan.merge?.removedAgain.length ? " that its limits allow" : "";
   return chosen.choices.endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup${kept}`, hint }];
 }

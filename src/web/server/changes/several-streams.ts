@@ -35,12 +35,15 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
       refusals.push({ text: `There are ${countText(more, "more reason")}`, hint: "The command lists them." });
     return { refusals, steps: manyMergesLines(plans), warnings: manyMergesWarnings(plans) };
   }
-  const what = (plan: RestorePlan): string =>
-    plan.action === "skip" && !plan.keys && !plan.merge?.removedAgain.length
-      ? "It has every message of this backup, and stays as it is."
-      : planSteps(plan, account)
-          .map((step) => step.replace(/(?<![.:])$/, "."))
-          .join(" ");
+  const what = (plan: RestorePlan): string => {
+    const isSkipped = plan.action === "skip" && !plan.keys && !plan.merge?.removedAgain.length;
+    if (!isSkipped)
+      return planSteps(plan, account)
+        .map((step) => step.replace(/(?<![.:])$/, "."))
+        .join(" ");
+    if (plan.merge?.consumed) return "Cannot tell whether its missing jobs were finished or purged. It stays as it is.";
+    return "It has every message of this backup, and stays as it is.";
+  };
   return {
     refusals,
     steps: plans.map((plan) => `${plan.stream}: ${what(plan)}`),
