@@ -1,7 +1,7 @@
 import { followText } from "../backup/follow/follow-text.ts";
 import { Follower } from "../backup/follow/follower.ts";
-import type { Beside, ConfirmedStream } from "../backup/follow/follower-options.ts";
-import { laneBytes, type WaitingStream } from "../backup/follow/waiting-snapshots.ts";
+import type { AuditedSnapshots, Beside, ConfirmedStream } from "../backup/follow/follower-options.ts";
+import { laneBytes } from "../backup/follow/waiting-snapshots.ts";
 import type { Stall } from "../backup/follow/watchdog.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { asRelightError } from "../errors.ts";
@@ -29,8 +29,7 @@ const mostSnapshotBytes = laneBytes.medium;
 export interface FollowingBackups {
   /** Backs up these streams at once, beside any other backup. */
   readonly backUp: (streams: readonly string[], beside: Beside) => Promise<unknown>;
-  /** Streams that need a backup because of a purge or deletion. */
-  readonly alsoWaiting: () => readonly WaitingStream[];
+  readonly audit: AuditedSnapshots | undefined;
   /** Connects again, and tells of accounts and streams that are not followed yet. */
   readonly lookAround: (signal: AbortSignal) => Promise<void>;
 }
@@ -54,7 +53,7 @@ export class Following {
   #isWanted = (_stream: Record<"account" | "stream", string>): boolean => false;
   readonly #expectPurges: string[] = [];
 
-  constructor(context: JobContext, { backUp, alsoWaiting, lookAround }: FollowingBackups) {
+  constructor(context: JobContext, { backUp, audit, lookAround }: FollowingBackups) {
     const { repository, settings, report } = context;
     this.#context = context;
     this.#mergedAt = context.clock.monotonic();
@@ -73,7 +72,7 @@ export class Following {
         report("following", followText(event), event.stall && event.error.hint, { failed: true });
       },
       snapshot: backUp,
-      alsoWaiting,
+      audit,
       confirmSite: (session) => context.confirmSite(session),
       mostSnapshotBytes,
       lookAtEnd: lookAround,

@@ -1,5 +1,5 @@
 import { AuditListener } from "../backup/follow/audit-listener.ts";
-import type { Named } from "../backup/follow/follower-options.ts";
+import type { AuditedSnapshots, Named } from "../backup/follow/follower-options.ts";
 import { laneBytes, WaitingSnapshots, type WaitingStream } from "../backup/follow/waiting-snapshots.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
@@ -33,7 +33,7 @@ const reconnectMs = { first: 2_000, max: 60_000 };
 const connectConcurrency = 6;
 
 /** Listens to the audit events of the agent's accounts, and has purged and deleted streams backed up immediately. */
-export class PurgeWatch {
+export class PurgeWatch implements AuditedSnapshots {
   readonly #context: JobContext;
   readonly #options: PurgeWatchOptions;
   readonly #listener: AuditListener;
@@ -61,6 +61,10 @@ export class PurgeWatch {
     return this.#listener.waiting.filter(
       ({ account, bytes }) => bytes <= laneBytes.small || !this.#options.isTroubled(account),
     );
+  }
+
+  isRecording(key: string): boolean {
+    return this.#listener.isRecording(key);
   }
 
   /** Call it before a backup. */

@@ -51,7 +51,7 @@ export class Scheduler implements AgentWork {
       : undefined;
     this.#following = new Following(context, {
       backUp: (streams, beside) => this.#backups.runSome(streams, beside),
-      alsoWaiting: () => this.#purges?.waiting ?? [],
+      audit: this.#purges,
       lookAround: (ending) => this.#backups.lookAround(ending),
     });
     this.#backups = new Backups(context, (job, work) => this.#jobs.begin({ job, signal }, work), {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { AgentProcess } from "../../test/support/agent-process.ts";
 import { eventually } from "../../test/support/eventually.ts";
-import { publishAll, publishOne } from "../../test/support/publish.ts";
+import { type Outgoing, publishAll, publishOne } from "../../test/support/publish.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { addStream } from "../../test/support/site/fill-site.ts";
@@ -58,8 +58,8 @@ class BusyQueue {
     }
   }
 
-  #message(job: string) {
-    return { subject: `${this.name}.a`, data: Buffer.from(job) };
+  #message(job: string): Outgoing {
+    return { subject: `${this.name}.a`, payload: Buffer.from(job) };
   }
 }
 
@@ -97,6 +97,23 @@ it("the undo of a followed queue's purge restores its backlog, in every phase of
     stop.abort();
     await Promise.allSettled([publishing, working]);
   }
+});
+
+it("the first alarm of a followed stream's purge or deletion names the client", async () => {
+  await using story = await RepositoryStory.start("2.15", { encrypted: false });
+  const { nc, directory, server, session } = story.server;
+  for (const name of ["PURGED", "DELETED"]) {
+    await createStream(nc, { name, subjects: [`${name}.>`] });
+    await story.publish(name, 100);
+  }
+  const settings = [`server: ${server.url}`, "repository: repository", "listen: 0", "drill: false"];
+  settings.push("lose at most: 59s", "backup: { every: 5m }");
+  await using agent = new AgentProcess(directory, join(directory, "relight.yaml"), settings);
+  await agent.says("following");
+  await purgeStream(nc, "PURGED");
+  assert.match((await agent.says("alarm", /PURGED/)).text, /by client "relight"/);
+  await session.api.deleteStream("DELETED");
+  assert.match((await agent.says("alarm", /DELETED/)).text, /by client "relight"/);
 });
 
 it("an agent for all accounts detects a purge after a restart, in the right account only", async () => {

@@ -16,7 +16,7 @@ import type { NamedSession } from "../repository/named-accounts.ts";
 import { AuditOutbox } from "./audit-outbox.ts";
 import { AuditedAccount } from "./audited-account.ts";
 import { AuditedStream, type StateAfterEvents } from "./audited-stream.ts";
-import type { Named } from "./follower-options.ts";
+import type { AuditedSnapshots, Named } from "./follower-options.ts";
 import type { WaitingStream } from "./waiting-snapshots.ts";
 
 export interface AuditListenerOptions {
@@ -46,6 +46,8 @@ const maxStreamsWithoutBackup = 1_000;
 const maxConcurrentChecks = 64;
 /** Limits the API requests for streams whose purges look small. */
 const maxRoutineChecksPerTick = 4;
+/** A follower's own snapshot waits at most this long for an event to be recorded. */
+const maxRecordingMs = 2_000;
 const overloadWarningMs = 3_600_000;
 const shutdownMs = { checks: 1_000, total: 4_000 };
 
@@ -56,7 +58,7 @@ const purgesRoutinely = (stream: string): boolean => /^(?:KV|OBJ)_/.test(stream)
  * Records the large purges and the deletions that the servers' audit events report, and lists the streams that need a
  * backup because of them. It only reads from NATS.
  */
-export class AuditListener {
+export class AuditListener implements AuditedSnapshots {
   readonly #options: AuditListenerOptions;
   readonly #outbox: AuditOutbox;
   readonly #accounts = new Map<string, AuditedAccount>();
@@ -83,6 +85,14 @@ export class AuditListener {
   /** The streams with recorded events that no backup has checked yet. */
   get waiting(): readonly WaitingStream[] {
     return this.#outbox.waiting;
+  }
+
+  isRecording(key: string): boolean {
+    const tracked = this.#streams.get(key);
+    if (!tracked?.hadBackup || this.#isStopped) return false;
+    const { audited } = tracked;
+    if (this.#options.clock.monotonic() - audited.burstStartedAt > maxRecordingMs) return false;
+    return (audited.hasUncheckedEvents && audited.isUrgent) || this.#outbox.isQueued(key);
   }
 
   /** Call it after each backup. `began`: before its run, by the monotonic clock. */

@@ -46,6 +46,10 @@ export class AuditOutbox {
     return [...this.#waiting.values()];
   }
 
+  isQueued(key: string): boolean {
+    return this.#queue.some(({ event }) => keyOf(event) === key);
+  }
+
   /** A full queue keeps its oldest events, because an undo needs the time of the first purge. */
   add(events: readonly AuditEvent[], size: StreamSize): void {
     const queuedAt = this.#options.clock.monotonic();

@@ -29,7 +29,8 @@ export class AuditedStream {
   readonly #records = new TokenBucket(recordRate);
   /** When the oldest event arrived that no check has covered. */
   #uncheckedSince: number | undefined;
-  #lastEventAt = 0;
+  #lastEventAt = Number.NEGATIVE_INFINITY;
+  #burstStartedAt = 0;
   #lastCheck: { readonly at: number; readonly remaining: number } | undefined;
 
   add(event: AuditEvent, server: string, now: number): void {
@@ -40,7 +41,13 @@ export class AuditedStream {
     if (event.kind === "purge") pending.purges.add(event, now);
     else pending.deletion ??= event;
     this.#uncheckedSince ??= now;
+    if (now - this.#lastEventAt > loopGapMs) this.#burstStartedAt = now;
     this.#lastEventAt = now;
+  }
+
+  /** When the first event after the last pause arrived. */
+  get burstStartedAt(): number {
+    return this.#burstStartedAt;
   }
 
   get hasUncheckedEvents(): boolean {

@@ -127,7 +127,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
     expectPurges,
     onEvent,
     isWanted: (one) => isSelected(one, selection),
-    alsoWaiting: () => audit?.listener.waiting ?? [],
+    audit: audit?.listener,
     notes: { identity: [options.streams, options.exclude, shard], showsLife: true },
     snapshot: (streams, beside) => snapshot({ ...beside, allowEmpty: true, streams }),
     confirmSite: (session) =>

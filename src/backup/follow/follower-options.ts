@@ -36,8 +36,8 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
   /** Makes a snapshot of streams that wait for one, and has the follower `learn` it. Without it, they only wait. */
   readonly snapshot?: ((streams: readonly string[], beside: Beside) => Promise<unknown>) | undefined;
-  /** Further streams that need a snapshot, followed or not. They share the follower's limit of concurrent snapshots. */
-  readonly alsoWaiting?: (() => readonly WaitingStream[]) | undefined;
+  /** The snapshots after audit events share the follower's limit of concurrent snapshots. */
+  readonly audit?: AuditedSnapshots | undefined;
   /** Nothing is read from a further server until this has resolved. Default: any server is the site. */
   readonly confirmSite?: ConfirmSite | undefined;
   /** Streams with more to read are left to the caller. */
@@ -46,6 +46,14 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   readonly lookAtEnd?: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** Without it, only this process learns of stalled streams. */
   readonly notes?: NoteOptions | undefined;
+}
+
+/** What audit events mean for the snapshots of single streams. */
+export interface AuditedSnapshots {
+  /** The streams that need a snapshot because of a recorded event, followed or not. */
+  readonly waiting: readonly WaitingStream[];
+  /** Whether an event of the stream is about to be recorded. A snapshot before that could not name the client. */
+  isRecording(key: string): boolean;
 }
 
 /** The options of a backup that runs beside a follower. It reads only while the log has nothing to store. */

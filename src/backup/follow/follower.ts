@@ -253,7 +253,7 @@ export class Follower {
   }
 
   #beginSnapshots(waiting: readonly WaitingStream[]): void {
-    const { snapshot, mostSnapshotBytes = Number.POSITIVE_INFINITY } = this.#options;
+    const { snapshot, audit, mostSnapshotBytes = Number.POSITIVE_INFINITY } = this.#options;
     if (!snapshot) return;
     // Regular snapshots try again what one of these has reported.
     const strangers = this.#state.strangers
@@ -261,8 +261,11 @@ export class Follower {
       .map((one) => ({ account: one.account, key: keyOf(one), isGone: false, bytes: laneBytes.medium }));
     const reachable = waiting.filter(({ account }) => this.#accounts.get(account)?.isConnected);
     const own = [...reachable, ...strangers].filter(({ bytes }) => bytes <= mostSnapshotBytes);
-    const byKey = new Map([...(this.#options.alsoWaiting?.() ?? []), ...own].map((stream) => [stream.key, stream]));
-    this.#snapshots.begin([...byKey.values()], (key) => this.#attempts.isUnderWay(key));
+    const byKey = new Map([...(audit?.waiting ?? []), ...own].map((stream) => [stream.key, stream]));
+    this.#snapshots.begin(
+      [...byKey.values()],
+      (key) => this.#attempts.isUnderWay(key) || audit?.isRecording(key) === true,
+    );
   }
 
   async #end(isPatient: boolean): Promise<RelightError | undefined> {
