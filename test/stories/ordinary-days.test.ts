@@ -78,7 +78,9 @@ it("lists a memory stream that a restart has emptied, also after retention and u
   const old = await stage.publish("CACHE.a", "old", 5);
   await stage.expect(0, "backup");
   await stage.servers[0]?.restart();
-  await eventually(() => stage.create("CACHE", { storage: "memory" }));
+  await stage.nc.reconnect();
+  await eventually(() => stage.nc.rtt());
+  await stage.create("CACHE", { storage: "memory" });
   await stage.expect(0, "backup");
   await stage.expect(0, "forget", "--keep-last", "1");
   assert.match(await stage.expect(0, "undo"), /CACHE is in memory, and a server restart emptied it/);

@@ -152,6 +152,24 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual((await story.backUp()).losses, []);
   });
 
+  for (const retention of ["workqueue", "limits"]) {
+    it(`is undone at once if a backup has run in a loop over the subjects (${retention})`, widens, async () => {
+      await using story = await startQueue(retention);
+      await story.publish("JOBS", 28);
+      await story.backUp();
+      for (const subjects of [[0, 1], [2], [3, 4]]) {
+        await recordAuditEvents(
+          story.repository,
+          await Array.fromAsync(subjects, (subject) => purge(story, `JOBS.${subject}`)),
+        );
+        assert.deepEqual(await lossCodes(story), ["messages-lost"]);
+      }
+      await undo(story);
+      assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 28);
+      assert.deepEqual((await story.backUp()).losses, []);
+    });
+  }
+
   it("raises no alarm after the operator has undone it", widens, async () => {
     await using story = await startQueue();
     await story.publish("JOBS", 30);

@@ -201,10 +201,16 @@ function printNextTry(name: string, { why, to }: NextTry): void {
 }
 
 function printEarlier({ name, accidents }: StreamAccidents): void {
-  for (const one of accidents.slice(1)) {
-    const hint = isLaterLimit(one, accidents)
-      ? hintWith`Later, ${accidentText(one)}. If that was not meant, undo again:\n  ${suggested`relight undo ${name}`}\n`
-      : hintWith`${one.backup > (accidents[0]?.backup ?? "") ? "Later" : "Earlier"}, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --at ${one.backup}`}\n`;
-    printText(suggest(hint));
-  }
+  for (const accident of accidents.slice(1)) printText(suggest(otherAccidentHint(name, accident, accidents)));
+}
+
+function otherAccidentHint(name: string, accident: Accident, all: readonly Accident[]): Hint {
+  const text = accidentText(accident);
+  const again = suggested`relight undo ${name}`;
+  if (isLaterLimit(accident, all)) return hintWith`Later, ${text}. If that was not meant, undo again:\n  ${again}\n`;
+  const order = accident.backup > (all[0]?.backup ?? "") ? "Later" : "Earlier";
+  // A time would also restore the jobs that survived the purge.
+  if (accident.audit?.kind === "purge")
+    return hintWith`${order}, ${text}. To restore that too, undo again:\n  ${again}\n`;
+  return hintWith`${order}, ${text}.\n  ${suggested`relight undo ${name} --at ${accident.backup}`}\n`;
 }

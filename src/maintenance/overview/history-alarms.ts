@@ -5,7 +5,7 @@ import { historyCommand, tailText } from "../../repository/restores/restore-text
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { type LossRecord, lossText } from "../../repository/snapshots/loss-record.ts";
+import { auditText, type LossRecord, lossText } from "../../repository/snapshots/loss-record.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alarm, AlarmCode, RaisedAlarm } from "./alarm.ts";
@@ -38,7 +38,8 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   return losses.map((loss) => {
     const [{ incident: _earlier, ...alarm }, incident] = [loss.alarm, incidents.get(loss)];
     const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
-    if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
+    if (!incident)
+      return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss), loss.code)) + remark };
     return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };
   });
 }
@@ -107,7 +108,13 @@ function alarmsOfStream(
 function recordedAlarm(loss: UnreleasedLoss, record: LossRecord): LossAlarm {
   const { kind, detectedAt, text, audit } = record;
   const alarm = alarmOf(loss, { code: kind, at: detectedAt, text });
-  return audit ? { ...alarm, audit, text: `${keyOf(loss)} ${lossText(record).replace(/^it /, "")}` } : alarm;
+  if (!audit) return alarm;
+  const key = keyOf(loss);
+  return {
+    ...alarm,
+    audit,
+    text: kind === "created-anew" ? `${key}: ${lossText(record)}` : `${key} ${auditText(audit)}`,
+  };
 }
 
 const mqttRemark =
@@ -115,8 +122,8 @@ const mqttRemark =
 
 const orRelease = (command: string): string => `If the change was intended, end this alarm with \`${command}\`.`;
 
-const hintOf = (key: string): string =>
-  `To restore them: \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
+const hintOf = (key: string, code: AlarmCode): string =>
+  `To restore ${code === "messages-lost" ? "them" : "its messages"}: \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
 
 const orGiveUp = (command: string): string => `If nobody needs the history, end this alarm with \`${command}\`.`;
 
@@ -156,7 +163,7 @@ function alarmOf(
     text: `${key}: ${text}`,
     since: at,
     until: null,
-    hint: hintOf(key),
+    hint: hintOf(key, code),
   };
 }
 

@@ -1,4 +1,4 @@
-import { countText, groupDigits } from "../../text/text.ts";
+import { countText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { AuditEvent } from "./audit-event.ts";
 
@@ -22,8 +22,8 @@ export interface LossRecord {
 
 /** The request that caused a loss. Of several purges it describes the first, and `messages` is their total. */
 export interface AuditEvidence extends Pick<AuditEvent, "kind" | "at" | "messages" | "client"> {
-  /** Set if there was more than one request. */
-  readonly requests?: number | undefined;
+  /** Purges were recorded at more than one time. The listener adds up those of one second, so their number is unknown. */
+  readonly isRepeated?: true | undefined;
 }
 
 /** `events`: of one kind, oldest first. */
@@ -31,20 +31,20 @@ export function summarizeEvents(events: readonly [AuditEvent, ...AuditEvent[]]):
   const [{ kind, at, client }] = events;
   if (kind === "delete") return { kind, at, client };
   const messages = events.reduce((sum, event) => sum + (event.messages ?? 0), 0);
-  return { kind, at, client, messages, ...(events.length > 1 && { requests: events.length }) };
+  return { kind, at, client, messages, ...(events.length > 1 && { isRepeated: true }) };
 }
 
 /** A clause that starts with "it" or "the stream". It names the request if that is known. */
 export function lossText({ kind, text, audit }: LossRecord): string {
   if (!audit) return text;
-  return `it ${auditText(audit)}${kind === "created-anew" ? ", and was created again" : ""}`;
+  return kind === "created-anew" ? `${text}. The old stream ${auditText(audit)}` : `it ${auditText(audit)}`;
 }
 
 /** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
-export function auditText({ kind, at, client, messages = 0, requests }: AuditEvidence): string {
+export function auditText({ kind, at, client, messages = 0, isRepeated }: AuditEvidence): string {
   const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
   if (kind === "delete") return `was deleted ${request}`;
-  const repeats = requests === undefined ? "" : `${groupDigits(requests)} times, first `;
+  const repeats = isRepeated ? "several times, first " : "";
   return `was purged ${repeats}${request}: ${countText(messages, "message")} removed`;
 }
 

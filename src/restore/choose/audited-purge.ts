@@ -1,9 +1,11 @@
+import { isDeepStrictEqual } from "node:util";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
 import type { StreamState } from "../../source/stream-state.ts";
-import { inTimeOrder } from "./accident.ts";
+import { type FoundAccident, inTimeOrder } from "./accident.ts";
 import { lastStates, type Search } from "./search.ts";
 
 export interface StatesBeforeLoss {
@@ -39,3 +41,28 @@ export async function statesBeforePurge(
   const own = entries.map((entry) => ({ entry, survivors: purge.survivors }));
   return { states: inTimeOrder([...restored, ...own]), newest };
 }
+
+/** The agent records a long loop of purges in parts that begin at most this far apart. */
+const maxLoopGapMs = 15_000;
+
+/** A backup during a script's loop of purges splits it into several losses. One undo restores them all. Newest first. Pure. */
+export function joinPurgeLoops(accidents: readonly FoundAccident[]): FoundAccident[] {
+  const joined: FoundAccident[] = [];
+  for (const earlier of accidents) {
+    const later = joined.at(-1);
+    if (!later?.audit || !earlier.audit || !isSameLoop(earlier.audit, later.audit)) {
+      joined.push(earlier);
+      continue;
+    }
+    const messages = (earlier.audit.messages ?? 0) + (later.audit.messages ?? 0);
+    const states = inTimeOrder([...later.states, ...earlier.states]);
+    joined[joined.length - 1] = { ...earlier, audit: { ...earlier.audit, messages, isRepeated: true }, states };
+  }
+  return joined;
+}
+
+const isSameLoop = (earlier: AuditEvidence, later: AuditEvidence): boolean =>
+  earlier.kind === "purge" &&
+  later.kind === "purge" &&
+  isDeepStrictEqual(earlier.client, later.client) &&
+  Date.parse(later.at) - Date.parse(earlier.at) <= maxLoopGapMs;

@@ -11,7 +11,7 @@ import {
 } from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams } from "../../source/choose-state.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
-import { type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
+import { joinPurgeLoops, type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";
 import { laterIn } from "./loss-between.ts";
 import type { Search } from "./search.ts";
@@ -52,7 +52,7 @@ export async function reportedAccidents(
       ...(loss?.audit && { audit: loss.audit }),
     });
   }
-  return accidents;
+  return joinPurgeLoops(accidents);
 }
 
 /**

@@ -255,7 +255,7 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     // A plan counts for all backups together, and from the sequences of the live stream.
     const isCounted = isRead && losses.length === 1 && !isPartlyRestored;
     if (isCounted && hasNone) return [];
-    const isDated = audit !== undefined && audit.requests === undefined && audit.at > from;
+    const isDated = audit !== undefined && !audit.isRepeated && audit.at > from;
     const gap = { from, until: lostBy(facts, from, isDated ? audit.at : seenAt), messages: isCounted ? counted : null };
     const atLeast = isCounted && verdict === "back" && counted === null ? countPurgedWithoutBackup(facts, audit) : 0;
     return atLeast > 0 ? { ...gap, atLeast } : gap;
