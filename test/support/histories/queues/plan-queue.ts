@@ -1,6 +1,6 @@
 import { Dice } from "../../trials/dice.ts";
 import { nameSetting, type Setting } from "../history.ts";
-import { type HistoryOptions, historyVersions, planSetting } from "../plan-history.ts";
+import { type HistoryOptions, historyVersions } from "../plan-history.ts";
 
 /** A busy work queue or interest stream, and at most one purge. It is plain data. */
 export interface QueueHistory {
@@ -47,13 +47,13 @@ export interface QueueOptions extends HistoryOptions {
   readonly follow?: boolean | undefined;
 }
 
-/** Four purges in one account are an incident, with another command. With three accounts, both kinds of alarm occur. */
-const accounts = ["EAST", "WEST", "NORTH"];
+/** Four purges in one account are an incident, with another command. With several accounts, both kinds of alarm occur. */
+const accounts = ["EAST", "WEST", "NORTH", "SOUTH"];
 
 /** Plans the history with this number, from 1. Pure. */
 export function planQueue(seed: number, number: number, options: QueueOptions = {}): QueueHistory {
   const dice = new Dice(`queue ${seed} ${number}`);
-  const setting = planSetting(number, options);
+  const setting = planQueueSetting(number, options);
   const settingIndex = historyVersions.indexOf(setting.version) + (setting.servers === 3 ? 1 : 0);
   const retention = dice.pick(["workqueue", "interest"] as const);
   const single = [{ name: "worker" }];
@@ -77,6 +77,14 @@ export function planQueue(seed: number, number: number, options: QueueOptions = 
     catchesUp: isHealthy && dice.chance(50),
     purge: isHealthy ? undefined : { scope, phase, delayMs: dice.between(0, 3_000) },
   };
+}
+
+/** Every fifth history has three replicas, on the oldest or the newest version. Each further setting costs an agent. */
+function planQueueSetting(number: number, options: HistoryOptions): Setting {
+  const servers = options.servers ?? (number % 5 === 0 ? 3 : 1);
+  const versions = servers === 3 ? ["2.10", "2.15"] : historyVersions;
+  const version = options.version ?? (versions[(number + Math.floor(number / 10)) % versions.length] as string);
+  return { version, servers };
 }
 
 /** One line with the features of a history. */

@@ -27,10 +27,8 @@ interface Queue {
   wasListed?: true;
 }
 
-const maxQueuesPerSite = 12;
-const concurrentSites = 2;
-/** A swap mostly waits for its workers. */
-const concurrentUndos = 8;
+const maxQueuesPerSite = 16;
+const concurrentSites = 3;
 /** Far more than the agent needs, so that only a missing alarm fails on a busy machine. */
 const alarmTimeoutMs = 45_000;
 const drainTimeoutMs = 45_000;
@@ -100,10 +98,12 @@ async function playSite(histories: readonly QueueHistory[], directory: string): 
 class SiteStory {
   readonly #operator: QueueOperator;
   readonly #queues: readonly Queue[];
+  readonly #queuesByAccount: ReadonlyMap<string, readonly Queue[]>;
 
   constructor(operator: QueueOperator, queues: readonly Queue[]) {
     this.#operator = operator;
     this.#queues = queues;
+    this.#queuesByAccount = Map.groupBy(queues, ({ history }) => history.account);
   }
 
   async play(): Promise<readonly QueueResult[]> {
@@ -121,7 +121,7 @@ class SiteStory {
 
     await sleep(reactionMs);
     const repairAt = Date.now();
-    await this.#repair();
+    await Promise.all([...this.#queuesByAccount.values()].map((ofAccount) => this.#repair(ofAccount)));
     await this.#awaitAlarms(() =>
       queues.every(({ history }) => this.#operator.findAlarm(history.stream)?.hasEnded !== false),
     );
@@ -165,15 +165,15 @@ class SiteStory {
   }
 
   async #listAccidents(): Promise<void> {
-    for (const [account, queues] of Map.groupBy(this.#queues, ({ history }) => history.account)) {
+    for (const [account, queues] of this.#queuesByAccount) {
       const listed = await this.#operator.listAccidents(account);
       for (const queue of queues) if (listed.includes(queue.history.stream)) queue.wasListed = true;
     }
   }
 
   /** Runs the command of each alarm once, and a plain undo for each purge without an alarm. */
-  async #repair(): Promise<void> {
-    const repairs = this.#queues.flatMap((queue) => {
+  async #repair(queuesOfAccount: readonly Queue[]): Promise<void> {
+    const repairs = queuesOfAccount.flatMap((queue) => {
       if (!queue.purge || !isLarge(queue.purge)) return [];
       const { account, stream } = queue.history;
       const alarm = this.#operator.findAlarm(stream);
@@ -181,29 +181,33 @@ class SiteStory {
       if (alarm) queue.log.push(`${new Date(alarm.at).toISOString()} alarm: ${alarm.text}`);
       return [{ queue, command, alarmAt: alarm?.at ?? 0 }];
     });
-    const inAlarmOrder = repairs.sort((a, b) => a.alarmAt - b.alarmAt);
-    const commands = [...Map.groupBy(inAlarmOrder, ({ command }) => command)];
-    const run = async ([command, affected]: (typeof commands)[number]): Promise<void> => {
-      const line = command.includes("--yes") ? command : `${command} --yes`;
-      const startedAt = new Date().toISOString();
-      const { code, stdout } = await this.#operator.paste(`${line} 2>&1`);
-      for (const { queue } of affected) {
-        queue.undo = { exitCode: code, output: stdout };
-        queue.log.push(`${startedAt} $ ${line}`, ...stdout.trimEnd().split("\n"), `exit code ${code}`);
-      }
-    };
-    // A later command for an incident also covers the streams of an earlier one, so those must not run concurrently.
-    const { incident = [], stream = [] } = Object.groupBy(commands, ([command]) =>
-      command.includes("--lost") ? "incident" : "stream",
-    );
-    await inParallel(stream, concurrentUndos, run);
-    await inParallel(incident, 1, run);
+    repairs.sort((a, b) => a.alarmAt - b.alarmAt);
+    const runs = [...Map.groupBy(repairs, ({ command }) => command)].map(([command, affected]) => ({
+      isForIncident: command.includes("--lost"),
+      run: () =>
+        this.#runUndo(
+          command,
+          affected.map(({ queue }) => queue),
+        ),
+    }));
+    await Promise.all(runs.filter(({ isForIncident }) => !isForIncident).map(({ run }) => run()));
+    // The command for an incident also covers the streams of earlier alarms, so it must not run beside theirs.
+    for (const { isForIncident, run } of runs) if (isForIncident) await run();
+  }
+
+  async #runUndo(command: string, queues: readonly Queue[]): Promise<void> {
+    const line = command.includes("--yes") ? command : `${command} --yes`;
+    const startedAt = new Date().toISOString();
+    const { code, stdout } = await this.#operator.paste(`${line} 2>&1`);
+    for (const queue of queues) {
+      queue.undo = { exitCode: code, output: stdout };
+      queue.log.push(`${startedAt} $ ${line}`, ...stdout.trimEnd().split("\n"), `exit code ${code}`);
+    }
   }
 
   async #drain(): Promise<void> {
     const drainQueue = async ({ application, log }: Queue): Promise<void> => {
-      const left = await application.drain(drainTimeoutMs);
-      if (left > 0) log.push(`${left} messages stayed in the stream`);
+      if (!(await application.drain(drainTimeoutMs))) log.push("the consumers still have pending messages");
     };
     await Promise.all(this.#queues.map(drainQueue));
   }

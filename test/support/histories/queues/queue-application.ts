@@ -68,14 +68,16 @@ export class QueueApplication implements AsyncDisposable {
     return { request, answeredAt, removed: purged, remaining: (await this.#readState()).messages };
   }
 
-  /** Stops the publisher, ends all failures, and waits until the stream is empty. Returns how many messages stay. */
-  async drain(timeoutMs: number): Promise<number> {
+  /** Stops the publisher, ends all failures, and waits for the workers. Returns whether they have finished in time. */
+  async drain(timeoutMs: number): Promise<boolean> {
     this.#state = "draining";
     await this.#loops[0];
-    for (const deadline = Date.now() + timeoutMs; ; await sleep(tickMs)) {
-      const { messages } = await this.#readState();
-      if (messages === 0 || Date.now() > deadline) return messages;
+    for (const deadline = Date.now() + timeoutMs; Date.now() < deadline; ) {
+      await sleep(tickMs);
+      const areIdle = await Promise.all(this.#history.consumers.map((consumer) => this.#isIdle(consumer)));
+      if (areIdle.every(Boolean)) return true;
     }
+    return false;
   }
 
   get jobs(): readonly JobRecord[] {
@@ -88,6 +90,12 @@ export class QueueApplication implements AsyncDisposable {
   async #readState(): Promise<{ readonly messages: number; readonly last_seq: number }> {
     type Info = { state: { messages: number; last_seq: number } };
     return (await patiently(() => jsRequest<Info>(this.#nc, `STREAM.INFO.${this.#history.stream}`))).state;
+  }
+
+  async #isIdle({ name }: QueueConsumer): Promise<boolean> {
+    type Info = { num_pending: number; num_ack_pending: number };
+    const info = await patiently(() => jsRequest<Info>(this.#nc, `CONSUMER.INFO.${this.#history.stream}.${name}`));
+    return info.num_pending + info.num_ack_pending === 0;
   }
 
   async #runPublisher(): Promise<void> {
