@@ -41,6 +41,7 @@ const cases: readonly (readonly [title: string, Partial<QueueObservation>, viola
     [],
   ],
   ["reports a missing alarm", { alarm: undefined }, ["no alarm"]],
+  ["reports a late alarm", { alarm: { ...alarm, at: 60_000 } }, ["no alarm"]],
   ["reports an alarm that stays", { alarm: { ...alarm, hasEnded: false } }, ["open alarm"]],
   ["reports an alarm about a small purge", { purge: { ...purge, removed: 9 } }, ["false alarm"]],
   ["reports a listed healthy queue", { purge: undefined, alarm: undefined, wasListed: true }, ["listed"]],

@@ -59,6 +59,8 @@ export interface QueueVerdict {
   readonly checkedSurvivors: number;
 }
 
+/** Far more than the agent needs, so that a busy machine does not cause a failure. */
+export const alarmTimeoutMs = 45_000;
 /** A survivor that is finished sooner after the purge may be in no later backup, and then looks purged. */
 const wellAfterMs = 3_000;
 
@@ -94,9 +96,10 @@ export function judgeQueue(observation: QueueObservation): QueueVerdict {
     : repairAt;
   const survivors = finishedBefore.filter((job) => !isPurged(job) && lastConfirmation(job) > survivorsKnownAt);
   const repeatedSurvivors = survivors.filter((job) => ranSince(job, repairAt));
-  const size = `${purge.removed} of ${purge.removed + purge.remaining} messages were purged`;
+  const isAlarmInTime = alarm !== undefined && alarm.at - purge.answeredAt <= alarmTimeoutMs;
+  const size = `none in ${alarmTimeoutMs} ms after ${purge.removed} of ${purge.removed + purge.remaining} were purged`;
   const violations = [
-    ...violationIf(purge.wasAgentListening && !alarm, "no alarm", size),
+    ...violationIf(purge.wasAgentListening && !isAlarmInTime, "no alarm", size),
     ...violationIf(undo !== undefined && undo.exitCode !== 0, "error", `the undo exited with code ${undo?.exitCode}`),
     ...openAlarm,
     ...jobViolation("lost jobs", lost),

@@ -6,7 +6,14 @@ import { commandsIn } from "../../../../src/hints/read-hint.ts";
 import { inParallel } from "../../../../src/system/in-parallel.ts";
 import { inTemporaryDirectory } from "../../temporary-directory.ts";
 import { nameSetting } from "../history.ts";
-import { isLarge, judgeQueue, type PurgeRecord, type QueueObservation, type QueueVerdict } from "./judge-queue.ts";
+import {
+  alarmTimeoutMs,
+  isLarge,
+  judgeQueue,
+  type PurgeRecord,
+  type QueueObservation,
+  type QueueVerdict,
+} from "./judge-queue.ts";
 import type { Phase, QueueHistory } from "./plan-queue.ts";
 import { QueueApplication } from "./queue-application.ts";
 import { followedRpoMs, QueueOperator } from "./queue-operator.ts";
@@ -29,8 +36,6 @@ interface Queue {
 
 const maxQueuesPerSite = 16;
 const concurrentSites = 3;
-/** Far more than the agent needs, so that only a missing alarm fails on a busy machine. */
-const alarmTimeoutMs = 45_000;
 const drainTimeoutMs = 45_000;
 /** The operator reacts this late, so that workers finish jobs that survived the purge. */
 const reactionMs = 5_000;

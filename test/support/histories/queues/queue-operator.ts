@@ -19,7 +19,7 @@ export interface LossAlarm {
   readonly text: string;
   readonly cure: string;
   readonly incident?: string;
-  /** When the agent raised it. */
+  /** When `findAlarm` first saw it. */
   readonly at: number;
   readonly hasEnded: boolean;
 }
