@@ -8,5 +8,5 @@ it("ordinary days raise no alarm, and each accident raises one that its own advi
     { isShort: true },
   );
   assert.deepEqual([...falseAlarms, ...missed, ...deadEnds], []);
-  assert.equal(accidents, 5);
+  assert.equal(accidents, 6);
 });

@@ -85,6 +85,14 @@ export const accidents: readonly Accident[] = [
       if (world.cluster) assert.doesNotMatch(await world.expect(0, "relight cluster plan"), /opt_start_seq/);
     },
   },
+  {
+    name: "a work queue is purged",
+    async play(world, alarm) {
+      await world.client.publish("TASKS.job", 100);
+      await world.backedUp();
+      await ofStream("", "TASKS", ({ client }) => client.api("STREAM.PURGE.TASKS")).play(world, alarm);
+    },
+  },
   ofStream("a deletion", "ORDERS", ({ client }) => client.api("STREAM.DELETE.ORDERS")),
   {
     ...ofStream("a stream is created again", "ORDERS", async (world) => {

@@ -1,4 +1,5 @@
-import type { Client, StreamShape } from "./client.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Client, StreamShape, TakeOptions } from "./client.ts";
 
 export interface Application {
   readonly name: string;
@@ -22,6 +23,22 @@ const bucket = (name: string, settings: object = {}): StreamShape =>
 
 export const keys = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+
+/**
+ * Publishes and finishes jobs in rounds, so that backups see a backlog that moves. Every fifth delivery is retried later,
+ * and a few cancelled jobs are purged each day. On every seventh day, the workers finish the whole backlog at once.
+ */
+async function workBusily(client: Client, day: number, name: string, consumers: readonly string[]): Promise<void> {
+  const takeJobs = (options: TakeOptions): Promise<unknown> =>
+    Promise.all(consumers.map((consumer) => client.take(name, consumer, options)));
+  if (day % 7 === 0) await client.publish(`${name}.job`, 200);
+  await client.publish(`${name}.cancelled`, 3);
+  for (let round = 0; round < 5; round++) {
+    await Promise.all([client.publish(`${name}.job`, 20), takeJobs({ batch: 25, retryEvery: 5 }), sleep(dayMs / 10)]);
+  }
+  await client.api(`STREAM.PURGE.${name}`, { filter: `${name}.cancelled` });
+  if (day % 7 === 6) await takeJobs({});
+}
 
 export const applications: readonly Application[] = [
   {
@@ -107,6 +124,23 @@ export const applications: readonly Application[] = [
       await client.take("LOG", "billing");
       await client.publish("JOBS.mail", 15);
       if (day % 3 === 2) await client.take("JOBS", "worker");
+    },
+  },
+  {
+    name: "busy queues",
+    streams: [
+      stream("TASKS", { retention: "workqueue" }, ["worker"]),
+      stream("NOTICES", { retention: "interest" }, ["mail", "audit"]),
+      stream("SESSIONS"),
+    ],
+    async work(client, day) {
+      await Promise.all([
+        workBusily(client, day, "TASKS", ["worker"]),
+        workBusily(client, day, "NOTICES", ["mail", "audit"]),
+      ]);
+      await client.publish("SESSIONS.event", day === 0 ? 200 : 5);
+      await client.publish(`SESSIONS.user${day}`, 3);
+      await client.api("STREAM.PURGE.SESSIONS", { filter: `SESSIONS.user${day - 1}` });
     },
   },
   {

@@ -7,6 +7,13 @@ export interface StreamShape {
   readonly consumers: readonly string[];
 }
 
+export interface TakeOptions {
+  /** The maximum number of messages. */
+  readonly batch?: number;
+  /** Every n-th message gets a delayed NAK. */
+  readonly retryEvery?: number;
+}
+
 const streamNotFound = 10059;
 const request = { timeout: 5_000 };
 
@@ -52,12 +59,18 @@ export class Client {
   }
 
   /** Acknowledges what the consumer has for it now. */
-  async take(stream: string, consumer: string): Promise<void> {
+  async take(stream: string, consumer: string, { batch = 900, retryEvery }: TakeOptions = {}): Promise<void> {
     const reply = createInbox();
-    const answers = this.nc.subscribe(reply, { timeout: 2_000 });
-    this.nc.publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, '{"batch":900,"expires":100000000}', { reply });
+    const answers = this.nc.subscribe(reply, { timeout: 2_000, max: batch });
+    this.nc.publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, JSON.stringify({ batch, expires: 1e8 }), {
+      reply,
+    });
     const limit = setTimeout(() => answers.unsubscribe(), 1_500);
-    for await (const message of answers) if (!message.respond("+ACK")) break;
+    let received = 0;
+    for await (const message of answers) {
+      const isRetried = retryEvery !== undefined && ++received % retryEvery === 0;
+      if (!message.respond(isRetried ? '-NAK {"delay":1000000000}' : "+ACK")) break;
+    }
     clearTimeout(limit);
   }
 
