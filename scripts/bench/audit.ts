@@ -68,7 +68,7 @@ async function measureAgent(auditEvents: boolean) {
 
   const stop = new AbortController();
   const load = sendRequests(nc, stop.signal);
-  const before = { at: performance.now(), usage: usageOf(agent.pid) };
+  const before = { at: performance.now(), usage: usageOf(agent.pid), server: usageOf(server.pid) };
   const backupSeconds: number[] = [];
   while (performance.now() - before.at < 1_000 * seconds) {
     const seen = agent.lines.length;
@@ -77,8 +77,8 @@ async function measureAgent(auditEvents: boolean) {
     await sleep(500);
     backupSeconds.push(await readLastBackupSeconds(port));
   }
-  const after = { at: performance.now(), usage: usageOf(agent.pid) };
-  assert.ok(before.usage && after.usage, "cannot read the agent's usage");
+  const after = { at: performance.now(), usage: usageOf(agent.pid), server: usageOf(server.pid) };
+  assert.ok(before.usage && after.usage && before.server && after.server, "cannot read the processes' usage");
   await purgeStream(nc, "JOBS");
   const purgedAt = performance.now();
   if (auditEvents) await agent.says("alarm", /purged/);
@@ -90,6 +90,7 @@ async function measureAgent(auditEvents: boolean) {
     "requests/s": Math.round(await load),
     "median backup, s": Number(median(backupSeconds).toFixed(2)),
     "% of a core": Math.round((100_000 * (after.usage.cpu - before.usage.cpu)) / (after.at - before.at)),
+    "server, % of a core": Math.round((100_000 * (after.server.cpu - before.server.cpu)) / (after.at - before.at)),
     "peak MiB": Math.round(after.usage.peak / 2 ** 20),
     "slow consumers": readFileSync(server.logPath, "utf8").split("Slow Consumer").length - 1,
     "problems logged": agent.lines.filter(({ type }) => ["trouble", "backup-failed", "warning"].includes(type)).length,
