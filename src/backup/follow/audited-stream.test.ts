@@ -23,13 +23,17 @@ const infoWith = (messages: number): StreamInfo =>
   ({ created: new Date(-60_000).toISOString(), state: { messages }, cluster: { leader: "n1" } }) as StreamInfo;
 
 /** Plays purges of a stream that is left with `remaining` messages, and returns its checks. */
-function play(purges: readonly Purge[], remaining: number) {
+function play(purges: readonly Purge[], remaining: number | ((now: number) => number)) {
   const stream = new AuditedStream();
   const checks: { readonly atMs: number; readonly events: readonly AuditEvent[] }[] = [];
   const byTime = Map.groupBy(purges, ({ atMs }) => atMs);
   for (let now = 0; now < (purges.at(-1)?.atMs ?? 0) + 120_000; now += 50) {
     for (const purge of byTime.get(now) ?? []) stream.add(eventOf(purge), purge.server ?? "n1", now);
-    if (stream.isDue(now)) checks.push({ atMs: now, events: stream.check(infoWith(remaining), now) });
+    if (stream.isDue(now))
+      checks.push({
+        atMs: now,
+        events: stream.check(infoWith(typeof remaining === "number" ? remaining : remaining(now)), now),
+      });
   }
   const records = checks.filter(({ events }) => events.length > 0);
   const events = records.flatMap((record) => record.events);
@@ -54,6 +58,12 @@ describe("the purges of one stream", () => {
     assert.ok(records.length === 2 && (records[0]?.atMs ?? 0) <= 1_200);
     assert.equal(play(every(100, 14, 100), 1_000_000).messages, 1_400);
     assert.equal(play(every(3_000, 3, 400), 1_000_000).messages, 1_200);
+  });
+
+  it("does not take small purges for a large one because workers have drained the queue since", () => {
+    const drained = (now: number): number => (now < 2_500 ? 200 : 0);
+    assert.deepEqual(play(every(1_000, 3, 3), drained).records, []);
+    assert.equal(play([...every(1_000, 2, 3), { atMs: 2_500, messages: 190 }], drained).records.length, 1);
   });
 
   it("does not date a large purge back to a routine one", () => {
