@@ -90,8 +90,7 @@ export class AuditedStream {
       const { purges, deletion } = pending;
       const isRecreated = deletion !== undefined && info !== undefined && isCreatedAfter(info, deletion);
       const isOtherStream = info !== undefined && !isRecreated && !isHostedBy(info, server);
-      if (!isOtherStream)
-        events.push(...purges.takeLoss(isRecreated ? 0 : this.#recentBacklog(remaining, requestedAt)));
+      if (!isOtherStream) events.push(...purges.takeLoss(isRecreated ? 0 : remaining));
       if (deletion && (isRecreated || !info)) events.push(deletion);
       pending.deletion = undefined;
       purges.expire(requestedAt);
@@ -103,15 +102,6 @@ export class AuditedStream {
     this.#uncheckedSince = hasNewerEvents ? this.#lastEventAt : undefined;
     if (events.length > 0) this.#records.take(requestedAt);
     return events.sort((a, b) => a.at.localeCompare(b.at));
-  }
-
-  /**
-   * A check can come seconds after a small purge, when workers have drained the queue. Without the previous check, that
-   * purge would look like one of all messages.
-   */
-  #recentBacklog(remaining: number, now: number): number {
-    const isRecent = now - this.lastCheckAt <= purgeWindowMs;
-    return Math.max(remaining, isRecent ? (this.#lastCheck?.remaining ?? 0) : 0);
   }
 }
 

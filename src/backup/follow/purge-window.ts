@@ -23,6 +23,8 @@ const maxBatches = 64;
 export class PurgeWindow {
   #batches: Batch[] = [];
   #recorded: { readonly last: Batch; readonly largeAt: number } | undefined;
+  /** What the last check has found small, and the stream's size then. It counts while those purges are in the window. */
+  #routine: { readonly messages: number; readonly remaining: number; readonly last: Batch } | undefined;
 
   get messages(): number {
     return this.#batches.reduce((sum, { messages }) => sum + messages, 0);
@@ -60,15 +62,32 @@ export class PurgeWindow {
     const { continuesLoss, messages } = this;
     const batches = this.#batches;
     const last = batches.at(-1);
-    const total = remaining + messages;
+    const total = this.#sizeBeforePurges(remaining);
     const isLarge = isLargeLoss(messages, total);
-    if (!last || !(isLarge || continuesLoss)) return [];
+    if (!last) return [];
+    if (!isLarge && !continuesLoss) {
+      this.#routine = { messages, remaining, last };
+      return [];
+    }
     const firstLarge = batches.findIndex((batch) => isLargeLoss(batch.messages, total));
     let start = continuesLoss ? 0 : Math.max(firstLarge, 0);
     while (isSameLoop(batches[start - 1], batches[start])) start--;
     this.#batches = [];
     this.#recorded = { last, largeAt: isLarge ? last.endedAt : (this.#recorded?.largeAt ?? 0) };
     return batches.slice(start).map((batch) => ({ ...batch.first, messages: batch.messages }));
+  }
+
+  /**
+   * A routine purge is checked seconds later, when workers may have drained the queue. It would then look like a purge
+   * of everything. So purges that are no larger than the last routine ones are compared with the size at that check.
+   */
+  #sizeBeforePurges(remaining: number): number {
+    const routine = this.#routine;
+    const isRoutine =
+      routine !== undefined &&
+      this.#batches.includes(routine.last) &&
+      this.#batches.every(({ messages }) => messages <= routine.messages);
+    return Math.max(remaining, isRoutine ? routine.remaining : 0) + this.messages;
   }
 }
 
