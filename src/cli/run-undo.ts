@@ -125,6 +125,8 @@ export async function undoStream(
     return to ? await beforeAccident(session, repository, entry, to) : undefined;
   };
   const unproven = isIdle ? chosen.unproven : undefined;
+  // An undo is idempotent: repeating one that has succeeded succeeds too.
+  const needsTime = unproven !== undefined && unproven.reason !== "restored";
   const exitCode = refusal?.exitCode ?? exitCodeOfRestore(results);
   return {
     kind: "undone",
@@ -137,7 +139,7 @@ export async function undoStream(
     refusal,
     replay: to && consumer === undefined ? replayHint(name, results[0], to) : undefined,
     nextTry: await nextTry(),
-    exitCode: unproven && exitCode === ExitCode.ok ? ExitCode.incomplete : exitCode,
+    exitCode: needsTime && exitCode === ExitCode.ok ? ExitCode.incomplete : exitCode,
   };
 }
 
