@@ -8,6 +8,7 @@ import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { marginMs } from "../../repository/log/change.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
+import { readTargets, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
   isRepaired,
@@ -65,7 +66,19 @@ export class Accidents {
     // What counts is where this command runs, whichever servers are backed up.
     const here = restores.filter(({ site }) => !isOtherSite(site, siteOf(session.api)));
     const own = here.map((one) => ({ ...one, isElsewhere: false }));
-    this.#search = { repository, session, restores: own, since: restoresSince(own), log: new LossesInLog(repository) };
+    let targets: Promise<Targets | undefined> | undefined;
+    const expectsPurges = async (stream: StreamEntry): Promise<boolean> => {
+      targets ??= readTargets(repository);
+      return streamMatcher((await targets)?.expectPurges ?? [])(stream);
+    };
+    this.#search = {
+      repository,
+      session,
+      restores: own,
+      since: restoresSince(own),
+      log: new LossesInLog(repository),
+      expectsPurges,
+    };
     this.#unfinished = unfinishedMerges(reports, restores);
     this.#repaired = repairedMerges(reports, restores);
   }

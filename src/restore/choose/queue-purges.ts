@@ -73,6 +73,7 @@ export async function findQueuePurges(
   info: StreamInfo | undefined,
   { maxSnapshots, isNamed }: QueueSearch,
 ): Promise<QueueFindings> {
+  if (!isNamed && (await search.expectsPurges(last))) return { purges: [] };
   const { steps, backlog } = await checkSteps(search, last, info, maxSnapshots);
   const isSmallRemoval = ({ result }: Step): boolean =>
     result.kind === "undelivered" || (result.kind === "unproven" && result.reason === "no-consumers");

@@ -16,6 +16,8 @@ export interface Search {
   readonly restores: readonly RestoreRecord[];
   readonly since: ReturnType<typeof restoresSince>;
   readonly log: LossesInLog;
+  /** Whether the agent's configuration lists the stream under `expect purges`. */
+  readonly expectsPurges: (stream: StreamEntry) => Promise<boolean>;
 }
 
 /** The backup that a followed state builds on. */
