@@ -34,6 +34,12 @@ describe("decodeAudit", () => {
     assert.equal(decode({ subject: "$JS.API.STREAM.DELETE.JOBS", response: '{"success":true}' })?.kind, "delete");
   });
 
+  it("keeps only a valid subject filter", () => {
+    const filterOf = (filter: unknown) => decode({ request: JSON.stringify({ filter }) })?.filter;
+    assert.equal(filterOf("JOBS.mail.>"), "JOBS.mail.>");
+    for (const invalid of ["", "a b", ">.a", "a".repeat(300), 7]) assert.equal(filterOf(invalid), undefined);
+  });
+
   it("rejects other requests, failures and invalid fields", () => {
     const rejected = [
       { subject: "$JS.API.STREAM.MSG.DELETE.JOBS" },

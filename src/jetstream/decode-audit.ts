@@ -1,6 +1,7 @@
 /** Decodes the API audit advisory. Source: nats-server server/jetstream_events.go (`JSAPIAudit`). */
 
 import { parseRfc3339 } from "../formats/rfc3339.ts";
+import { SubjectPattern } from "../formats/subjects/subject-pattern.ts";
 import { relightLanguage } from "./client-language.ts";
 import { userName } from "./used-tokens.ts";
 
@@ -13,6 +14,8 @@ export interface AuditedRequest {
   readonly at: string;
   /** 0 for a deletion. */
   readonly purged: number;
+  /** The subject filter of a purge. Clusters do not report it. */
+  readonly filter?: string | undefined;
   /** The server that answered. */
   readonly server: string;
   /** That server's JetStream domain; empty if it has none. */
@@ -59,12 +62,15 @@ export function decodeAudit(payload: Buffer, tokenRisk: () => TokenRisk): Audite
   const at = parseTime(stringOf(event.timestamp));
   if (at === undefined) return undefined;
   const client = asObject(event.client) ?? {};
+  const filter = stringOf(parseObject(stringOf(event.request))?.filter);
+  const isFilter = operation === "PURGE" && filter.length <= maxNameLength && SubjectPattern.isValid(filter);
   return {
     id: truncate(event.id, maxNameLength),
     kind: operation === "PURGE" ? "purge" : "delete",
     stream,
     at,
     purged,
+    ...(isFilter && { filter }),
     server: truncate(event.server, maxNameLength),
     domain: truncate(event.domain, maxNameLength),
     // `svc` is set if the client's account imports the API of another account.

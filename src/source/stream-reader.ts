@@ -97,9 +97,8 @@ export class StreamReader {
   }
 
   static async #open(repository: Repository, state: StreamState, whole: StreamRecord): Promise<StreamReader> {
-    const { next, until, survivors } = state;
-    const leftOut = survivors && SequenceRanges.fromBytes(Buffer.from(survivors, "base64"));
-    const record = leftOut ? { ...whole, live: whole.live.difference(leftOut) } : whole;
+    const { next, until } = state;
+    const record = state.onlyPurged ? await StreamReader.#withOnlyPurged(repository, state, whole) : whole;
     const later = next && until && (await StreamReader.#readRecord(repository, next));
     if (!later || isOtherBranch(record, later)) {
       const part = { ...record, place: state.entry.record };
@@ -142,6 +141,25 @@ export class StreamReader {
       replaced: ever.difference(left),
     });
     return reader;
+  }
+
+  static async #withOnlyPurged(
+    repository: Repository,
+    state: StreamState,
+    record: StreamRecord,
+  ): Promise<StreamRecord> {
+    const { survivors, subjects } = state.onlyPurged ?? {};
+    const gone = survivors
+      ? record.live.difference(SequenceRanges.fromBytes(Buffer.from(survivors, "base64")))
+      : record.live;
+    if (!subjects) return { ...record, live: gone };
+    const reader = new StreamReader(repository, record, [{ ...record, place: state.entry.record }], undefined);
+    const live = new SequenceRanges();
+    const take = ({ rows, count }: EntryBatch): void => {
+      for (let row = 0; row < count; row++) live.append(rows.sequence[row] as number);
+    };
+    for await (const _segment of reader.#read(sharedScanner(), take, { only: gone, select: { subjects } }));
+    return { ...record, live };
   }
 
   /** The sequences of the moment, without an atomic batch that was being stored just then. `cut`: where that begins. */

@@ -2,6 +2,7 @@ import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Difference } from "../repository/reports/differences.ts";
 import type { RestoredPart, RestoredState } from "../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { AuditedPurge } from "../repository/snapshots/stream-record.ts";
 import type { StreamStart } from "./tail/stream-start.ts";
 
 /** A stream as it was at one moment. */
@@ -28,8 +29,8 @@ export interface StreamState {
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */
   readonly deletedUpTo?: number | undefined;
-  /** Jobs that a queue still had after a purge: see `EarlierStream.purge`. They are left out, as workers may have finished them. */
-  readonly survivors?: string | undefined;
+  /** Leave out the messages that this purge cannot have removed, because workers may have finished them since. */
+  readonly onlyPurged?: Pick<AuditedPurge, "survivors" | "subjects"> | undefined;
   /** A reported loss has followed this state, and is open. Its merge ends that loss, also if nothing comes back. */
   readonly isBeforeLoss?: boolean | undefined;
   /** A person has named this time, or the snapshot of it; RFC 3339. That gives up what came later. */

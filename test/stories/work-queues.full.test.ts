@@ -85,8 +85,9 @@ for (const setting of settings) {
     });
 
     it("converts a work queue, which then replays every job", async () => {
+      const { path: natsCli } = await inTemporaryDirectory((home) => NatsCli.find(home));
       await using manual = await QueueManual.start(setting, "workqueue");
-      await convertAndReplay(manual, () => manual.follow("Convert a work queue"));
+      await convertAndReplay(manual, () => manual.follow("Convert a work queue", { natsCli }));
     });
   });
 }

@@ -141,7 +141,7 @@ export class AuditListener implements AuditedSnapshots {
 
   #add(account: string, request: AuditedRequest): void {
     const { isCovered, expectsPurges, hasBackup, clock, now } = this.#options;
-    const { kind, stream, at, purged, client } = request;
+    const { kind, stream, at, purged, filter, client } = request;
     const named = { account, stream };
     if (request.isByRelight || isTemporary(named)) return;
     if (kind === "purge" && (purged === 0 || purgesRoutinely(stream) || expectsPurges(named))) return;
@@ -154,7 +154,15 @@ export class AuditListener implements AuditedSnapshots {
     }
     tracked.hadBackup ||= hasBackup(named);
     const messages = kind === "purge" ? purged : undefined;
-    const event: AuditEvent = { kind, ...named, at, receivedAt: now().toISOString(), messages, client };
+    const event: AuditEvent = {
+      kind,
+      ...named,
+      at,
+      receivedAt: now().toISOString(),
+      messages,
+      ...(filter && { subjects: [filter] }),
+      client,
+    };
     tracked.audited.add(event, request.server, clock.monotonic());
   }
 

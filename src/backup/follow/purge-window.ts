@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
+import { type AuditEvent, joinSubjects } from "../../repository/snapshots/audit-event.ts";
 import { isLargeLoss } from "../loss/loss-threshold.ts";
 
 /** Consecutive purges of one client. Times are by the monotonic clock. */
@@ -8,6 +8,7 @@ interface Batch {
   readonly startedAt: number;
   endedAt: number;
   messages: number;
+  subjects: AuditEvent["subjects"];
 }
 
 /** Small purges add up for this long. */
@@ -36,8 +37,9 @@ export class PurgeWindow {
     const continuesLast = last && now - last.startedAt < batchMs && isDeepStrictEqual(last.first.client, purge.client);
     if (last && (continuesLast || this.#batches.length >= maxBatches)) {
       last.messages = Math.min(last.messages + messages, Number.MAX_SAFE_INTEGER);
+      last.subjects = joinSubjects([last, purge]);
       last.endedAt = now;
-    } else this.#batches.push({ first: purge, startedAt: now, endedAt: now, messages });
+    } else this.#batches.push({ first: purge, startedAt: now, endedAt: now, messages, subjects: purge.subjects });
   }
 
   /** Forgets the purges that are too old to add up with one at this time. */
@@ -74,7 +76,7 @@ export class PurgeWindow {
     while (isSameLoop(batches[start - 1], batches[start])) start--;
     this.#batches = [];
     this.#recorded = { last, largeAt: isLarge ? last.endedAt : (this.#recorded?.largeAt ?? 0) };
-    return batches.slice(start).map((batch) => ({ ...batch.first, messages: batch.messages }));
+    return batches.slice(start).map(toEvent);
   }
 
   /**
@@ -89,6 +91,10 @@ export class PurgeWindow {
       this.#batches.every(({ messages }) => messages <= routine.messages);
     return Math.max(remaining, isRoutine ? routine.remaining : 0) + this.messages;
   }
+}
+
+function toEvent({ first: { subjects: _ofFirst, ...first }, messages, subjects }: Batch): AuditEvent {
+  return { ...first, messages, ...(subjects && { subjects }) };
 }
 
 function isSameLoop(earlier: Batch | undefined, later: Batch | undefined): boolean {

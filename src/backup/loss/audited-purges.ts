@@ -1,5 +1,7 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
+import type { PurgedJobs } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 
 /** The two counters of a stream at one point in time. */
@@ -54,4 +56,23 @@ export function confirmedPurges(purges: readonly AuditEvent[], before: Counts, a
     confirmed.push(purge);
   }
   return confirmed;
+}
+
+interface QueueContents {
+  readonly live: SequenceRanges;
+  /** The last sequence that it covers. */
+  readonly through: number;
+}
+
+/** Each job that is missing in `after` was either purged or finished, and either is in `before` or came later. Pure. */
+export function countPurgedJobs(
+  { messages: purged = 0, subjects }: Pick<AuditEvent, "messages" | "subjects">,
+  before: QueueContents,
+  after: QueueContents,
+): PurgedJobs {
+  const saved = before.live.difference(after.live).count;
+  const unsaved = after.through - before.through - after.live.above(before.through).count;
+  const minUnsaved = Math.max(0, purged - saved);
+  const maxUnsaved = Math.max(minUnsaved, Math.min(purged, unsaved));
+  return { minUnsaved, maxUnsaved, ...(subjects === undefined && { maxFinished: saved - (purged - maxUnsaved) }) };
 }

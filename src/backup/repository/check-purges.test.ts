@@ -9,8 +9,10 @@ import { createConsumer, createStream, purgeStream } from "../../../test/support
 import { widens } from "../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
 import { recordAuditEvents } from "../../repository/reports/audit-events.ts";
+import { writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
+import { Accidents } from "../../restore/choose/find-accidents.ts";
 
 const client = { user: "deploy" };
 
@@ -114,6 +116,37 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual((await story.backUp()).losses, []);
   });
 
+  it("RP-102: restores only the purged subject, and says how many purged jobs no backup has", async () => {
+    await using story = await startQueue();
+    await story.publish("JOBS", 14);
+    await story.backUp();
+    await finishJobs(story);
+    await story.publish("JOBS", 14);
+    await recordAuditEvents(story.repository, [{ ...(await purge(story, "JOBS.3")), subjects: ["JOBS.3"] }]);
+    assert.deepEqual(await lossCodes(story), ["messages-lost"]);
+    const output = (await undo(story)).replace(/\s+/g, " ");
+    assert.match(output, /2 messages removed from "JOBS.3"\. The backups lack up to 2 of them/);
+    assert.match(output, /In no backup: JOBS: up to 2 messages/);
+    assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 12 + 2);
+    assert.deepEqual((await story.backUp()).losses, []);
+  });
+
+  it("warns of finished jobs if the subject is unknown, and restores the one that is named", widens, async () => {
+    await using story = await startQueue();
+    await story.publish("JOBS", 14);
+    await story.backUp();
+    const jobs = await fetchMessages(story.server.nc, "JOBS", "worker", 14);
+    await answer(
+      story.server.nc,
+      jobs.filter(({ subject }) => subject !== "JOBS.3"),
+    );
+    await recordAuditEvents(story.repository, [await purge(story, "JOBS.3")]);
+    await story.backUp();
+    assert.match((await relight(story, "undo")).stdout.replace(/\s+/g, " "), /reruns up to 12 jobs/);
+    await relight(story, "restore", "latest", "JOBS", "--subject", "JOBS.3", "--if-exists", "merge", "--yes");
+    assert.deepEqual(await finishJobs(story), [4, 11]);
+  });
+
   it("RP-103: is no loss if the stream's counters contradict the event, or if purges are expected", async () => {
     await using story = await startQueue();
     await story.publish("JOBS", 50);
@@ -137,6 +170,11 @@ describe("the purge of a queue, with its audit event", () => {
 
     await recordAuditEvents(story.repository, [await purge(story)]);
     assert.deepEqual((await story.backUp(story.repository, { expectPurges: ["JOBS"] })).losses, []);
+    // The counters prove this purge, but the agent's configuration expects it.
+    const listed = async () => (await (await Accidents.open(story.repository, story.server.session)).all()).streams;
+    assert.equal((await listed()).length, 1);
+    await writeReport(story.repository, "targets", { expectPurges: ["JOBS"] });
+    assert.deepEqual(await listed(), []);
   });
 
   it("is undone again if the queue is purged between an undo and the next backup", widens, async () => {

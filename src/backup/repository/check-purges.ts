@@ -9,7 +9,13 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type EarlierStream, packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import { type Counts, confirmedPurges, isHandledByRestore, uncheckedPurges } from "../loss/audited-purges.ts";
+import {
+  type Counts,
+  confirmedPurges,
+  countPurgedJobs,
+  isHandledByRestore,
+  uncheckedPurges,
+} from "../loss/audited-purges.ts";
 import { isLargeLoss } from "../loss/loss-threshold.ts";
 import type { LastBackup } from "./check-backup.ts";
 import type { History } from "./decide-history.ts";
@@ -88,14 +94,21 @@ export async function checkPurges(context: StoreContext, stream: ReadStream): Pr
   const before = await findStateBefore(context, stream, unexplained);
   if (!before) return { auditedUntil };
 
-  const audit = summarizeEvents(before.purges);
-  const text = `it ${auditText(audit)}`;
   const { backupAt, ...kept } = await keepState(context, before, last);
+  const { stored } = stream;
+  const summary = summarizeEvents(before.purges);
+  const followedAt = before.entry.takenAt > backupAt ? before.entry.takenAt : undefined;
+  const isComparable = isComparableQueue(before, stream);
+  const isCountable = isComparable && !summary.isRepeated && followedAt === undefined;
+  const audit = isCountable ? { ...summary, jobs: countPurgedJobs(summary, before.record, stored) } : summary;
+  const survivors = stored.live.upTo(before.record.through);
   const purge = {
     at: [...new Set([audit.at, before.purges.at(-1)?.at ?? audit.at])],
-    survivors: survivorsOf(before, stream),
-    followedAt: before.entry.takenAt > backupAt ? before.entry.takenAt : undefined,
+    survivors: isComparable && survivors.count > 0 ? Buffer.from(survivors.toBytes()).toString("base64") : undefined,
+    subjects: audit.subjects,
+    followedAt,
   };
+  const text = `it ${auditText(audit)}`;
   const pinned = { ...kept, isContinued: true, reason: text, purge };
   return { auditedUntil, loss: { note: { code: "messages-lost", text, backupAt, audit }, pinned } };
 }
@@ -178,13 +191,11 @@ const keptState = (entry: StreamEntry, record: StreamRecord): KeptState => ({
   backupAt: entry.takenAt,
 });
 
-/** Only an exact list proves that a message has survived. */
-function survivorsOf(
+/** Whether both states list a queue's jobs exactly, and under the same sequences. */
+function isComparableQueue(
   { record, wasRestored }: StateBefore,
   { stored, history, hasDiverged }: ReadStream,
-): string | undefined {
+): boolean {
   const mayBeRenumbered = wasRestored || hasDiverged || history.pinned?.restoredAt !== undefined;
-  if (mayBeRenumbered || stored.exactThrough !== undefined || !removesAcknowledged(record.config)) return undefined;
-  const survivors = stored.live.upTo(record.through);
-  return survivors.count > 0 ? Buffer.from(survivors.toBytes()).toString("base64") : undefined;
+  return removesAcknowledged(record.config) && !mayBeRenumbered && stored.exactThrough === undefined;
 }

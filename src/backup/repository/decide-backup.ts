@@ -1,6 +1,7 @@
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
   type EarlierStream,
@@ -134,7 +135,8 @@ function withPinned(pinned: readonly EarlierStream[], added: EarlierStream | und
     takenAt === added.takenAt ? "same" : "others",
   );
   const at = [...new Set([...(existing?.purge?.at ?? []), ...(added.purge?.at ?? [])])].sort();
-  const merged = { ...added, ...existing, purge: { ...added.purge, at } };
+  const subjects = joinSubjects([existing?.purge ?? added.purge ?? {}, added.purge ?? {}]);
+  const merged = { ...added, ...existing, purge: { ...added.purge, at, subjects } };
   return [merged, ...others].sort((a, b) => b.takenAt.localeCompare(a.takenAt));
 }
 

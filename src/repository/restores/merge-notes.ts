@@ -7,6 +7,7 @@ import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
+import type { AuditedPurge } from "../snapshots/stream-record.ts";
 import type { ConsumerMoves } from "./consumer-move.ts";
 import { OpenInBackups } from "./open-in-backups.ts";
 import type { RestoreRecord } from "./restore-records.ts";
@@ -19,7 +20,7 @@ export interface NotedState {
   readonly until?: string | undefined;
   readonly seenUntil?: string | undefined;
   readonly continuesAfter?: number | undefined;
-  readonly survivors?: string | undefined;
+  readonly onlyPurged?: Pick<AuditedPurge, "survivors" | "subjects"> | undefined;
 }
 
 /** A merge that has begun. Its stream may be blocked or deleted until it ends. */

@@ -10,6 +10,8 @@ export interface AuditEvent {
   readonly receivedAt: string;
   /** How many messages a purge removed. */
   readonly messages?: number | undefined;
+  /** Set if only messages with these subjects or patterns were purged. Untrusted text. */
+  readonly subjects?: readonly string[] | undefined;
   readonly client: AuditClient;
 }
 
@@ -19,4 +21,13 @@ export interface AuditClient {
   /** The connection's name, which is usually that of the program. */
   readonly name?: string | undefined;
   readonly host?: string | undefined;
+}
+
+const maxSubjects = 100;
+
+/** The subjects of several purges. Undefined if one of them may have removed any subject, or if there are too many. */
+export function joinSubjects(purges: readonly Pick<AuditEvent, "subjects">[]): readonly string[] | undefined {
+  if (purges.some(({ subjects }) => subjects === undefined)) return undefined;
+  const joined = new Set(purges.flatMap(({ subjects = [] }) => subjects));
+  return joined.size <= maxSubjects ? [...joined] : undefined;
 }

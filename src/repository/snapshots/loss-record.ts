@@ -1,6 +1,6 @@
-import { countText } from "../../text/text.ts";
+import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
-import type { AuditEvent } from "./audit-event.ts";
+import { type AuditEvent, joinSubjects } from "./audit-event.ts";
 
 /** The stored words for a loss. `went-back`: the same stream does not continue what it had. */
 export const lossKinds = ["vanished", "created-anew", "went-back", "messages-lost"] as const;
@@ -21,9 +21,20 @@ export interface LossRecord {
 }
 
 /** The request that caused a loss. Of several purges it describes the first, and `messages` is their total. */
-export interface AuditEvidence extends Pick<AuditEvent, "kind" | "at" | "messages" | "client"> {
+export interface AuditEvidence extends Pick<AuditEvent, "kind" | "at" | "messages" | "subjects" | "client"> {
   /** Purges were recorded at more than one time. The listener adds up those of one second, so their number is unknown. */
   readonly isRepeated?: true | undefined;
+  /** Of a single purge of a queue. */
+  readonly jobs?: PurgedJobs | undefined;
+}
+
+/** Bounds from the counters of a queue. Nothing tells which of its missing jobs were purged, and which were finished. */
+export interface PurgedJobs {
+  /** How many purged jobs were published after the last backup, and so cannot be restored. */
+  readonly minUnsaved: number;
+  readonly maxUnsaved: number;
+  /** How many jobs of that backup were finished, and would run again after an undo. Unknown for a purge by subject. */
+  readonly maxFinished?: number | undefined;
 }
 
 /** `events`: of one kind, oldest first. */
@@ -31,7 +42,8 @@ export function summarizeEvents(events: readonly [AuditEvent, ...AuditEvent[]]):
   const [{ kind, at, client }] = events;
   if (kind === "delete") return { kind, at, client };
   const messages = events.reduce((sum, event) => sum + (event.messages ?? 0), 0);
-  return { kind, at, client, messages, ...(events.length > 1 && { isRepeated: true }) };
+  const subjects = joinSubjects(events);
+  return { kind, at, client, messages, ...(subjects && { subjects }), ...(events.length > 1 && { isRepeated: true }) };
 }
 
 /** A clause that starts with "it" or "the stream". It names the request if that is known. */
@@ -41,11 +53,21 @@ export function lossText({ kind, text, audit }: LossRecord): string {
 }
 
 /** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
-export function auditText({ kind, at, client, messages = 0, isRepeated }: AuditEvidence): string {
+export function auditText({ kind, at, client, messages = 0, subjects, isRepeated, jobs }: AuditEvidence): string {
   const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
   if (kind === "delete") return `was deleted ${request}`;
   const repeats = isRepeated ? "several times, first " : "";
-  return `was purged ${repeats}${request}: ${countText(messages, "message")} removed`;
+  const scope = subjects ? ` from ${shortNameList(subjects.map(quoted), 3)}` : "";
+  return `was purged ${repeats}${request}: ${countText(messages, "message")} removed${scope}${unsavedText(messages, jobs)}`;
+}
+
+/** A follower always misses the last second, so only a large share is worth a sentence. */
+export const isNotable = (count: number, purged: number): boolean => count > 0 && count >= purged / 10;
+
+function unsavedText(purged: number, jobs: PurgedJobs | undefined): string {
+  if (!jobs || !isNotable(jobs.maxUnsaved, purged)) return "";
+  if (jobs.minUnsaved === purged) return ". No backup has any of them";
+  return `. The backups lack ${jobs.minUnsaved < jobs.maxUnsaved ? "up to " : ""}${groupDigits(jobs.maxUnsaved)} of them`;
 }
 
 /** ` by user "deploy"`, or nothing if the server has not named the client. */

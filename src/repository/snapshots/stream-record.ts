@@ -240,20 +240,21 @@ export interface EarlierStream {
         readonly moments?: readonly string[] | undefined;
       }
     | undefined;
-  /**
-   * Set if only audit events show the loss. `at`: the times of the first and the last purge, by the server's clock.
-   * `survivors`: the sequences that a queue still had afterwards, as `SequenceRanges.toBytes` in base64. `followedAt`:
-   * the time of a later state before the purge that only the log has. A restore of that state also ends the loss.
-   */
-  readonly purge?:
-    | {
-        readonly at: readonly string[];
-        readonly survivors?: string | undefined;
-        readonly followedAt?: string | undefined;
-      }
-    | undefined;
+  /** Set if only audit events show the loss. */
+  readonly purge?: AuditedPurge | undefined;
   /** A restart has emptied this stream in memory. Only the newest of such records is kept. */
   readonly isRestart?: true | undefined;
+}
+
+export interface AuditedPurge {
+  /** The times of the first and the last purge, by the server's clock. */
+  readonly at: readonly string[];
+  /** The sequences that a queue still had afterwards, as `SequenceRanges.toBytes` in base64. */
+  readonly survivors?: string | undefined;
+  /** Set if only these subjects or patterns were purged. */
+  readonly subjects?: readonly string[] | undefined;
+  /** The time of a later state before the purge that only the log has. A restore of that state also ends the loss. */
+  readonly followedAt?: string | undefined;
 }
 
 /** The backups before the losses that a stream's last backup still lists, newest first, with the times of that list. */

@@ -5,7 +5,7 @@ import type { StreamLocation } from "../../hints/load-failure-hint.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
-import { type AuditEvidence, auditText } from "../../repository/snapshots/loss-record.ts";
+import { type AuditEvidence, auditText, isNotable } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -141,11 +141,18 @@ export function accidentText({
   if (mayHaveFailedToLoad) return `${stream} disappeared after ${ofBackup}. ${loadFailureWarning}`;
   if (isPartlyRestored) return `${stream} was restored with only a part of ${ofBackup}`;
   const sequel = kind === "created-anew" ? ", and was created again" : "";
-  if (audit) return `${stream} ${auditText(audit)}${sequel}. Last backup before that: ${timeText(backup)}`;
+  if (audit)
+    return `${stream} ${auditText(audit)}${sequel}. Last backup before that: ${timeText(backup)}${repeatsText(audit)}`;
   if (isRestart) return `${stream} is in memory, and a server restart emptied it after ${ofBackup}`;
   if (lowered) return `${stream} lost messages to a lower ${nameList(lowered)} after ${ofBackup}`;
   if (isUnclear) return `${stream} lacks messages of ${ofBackup}, which workers may have finished`;
   if (deleted)
     return `${stream} had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted after ${ofBackup}`;
   return `${stream} ${happened[kind]} after ${ofBackup}`;
+}
+
+function repeatsText({ messages = 0, jobs }: AuditEvidence): string {
+  const maxFinished = jobs?.maxFinished ?? 0;
+  if (!isNotable(maxFinished, messages)) return "";
+  return `. An undo also reruns up to ${countText(maxFinished, "job")} of that backup that workers have finished`;
 }

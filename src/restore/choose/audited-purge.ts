@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
+import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
+import type { AuditedPurge } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { type FoundAccident, inTimeOrder } from "./accident.ts";
@@ -15,10 +16,10 @@ export interface StatesBeforeLoss {
   readonly newest: StreamEntry;
 }
 
-interface AuditedPurge {
+interface PinnedPurge {
   /** The state that the backup pinned. */
   readonly pinned: StreamEntry;
-  readonly purge: NonNullable<EarlierStream["purge"]>;
+  readonly purge: AuditedPurge;
   /** When a backup saw the stream after the purge; RFC 3339. */
   readonly seenAt: string | undefined;
 }
@@ -26,7 +27,7 @@ interface AuditedPurge {
 /** What to merge to undo a purge that an audit event has dated. Throws the repository's read errors. */
 export async function statesBeforePurge(
   search: Search,
-  { pinned, purge, seenAt = "" }: AuditedPurge,
+  { pinned, purge, seenAt = "" }: PinnedPurge,
 ): Promise<StatesBeforeLoss> {
   // A write-only key cannot pin a followed state, and several purges have one state each. The log may still have them.
   const inLog = await Array.fromAsync(purge.at, (time) => stateBeforePurge(search.repository, pinned, time));
@@ -38,8 +39,13 @@ export async function statesBeforePurge(
   // No backup may have seen what an earlier undo had restored.
   const restores = search.restores.filter((restore) => keyOf(restore) === keyOf(pinned) && restore.at < seenAt);
   const restored = (await lastStates({ ...search, restores }, newest)).slice(0, -1);
-  const own = entries.map((entry) => ({ entry, survivors: purge.survivors }));
-  return { states: inTimeOrder([...restored, ...own]), newest };
+  const { survivors, subjects } = purge;
+  // A restore may have changed the sequences, but not the subjects.
+  const states = [
+    ...restored.map((state) => ({ ...state, onlyPurged: { subjects } })),
+    ...entries.map((entry) => ({ entry, onlyPurged: { survivors, subjects } })),
+  ];
+  return { states: inTimeOrder(states), newest };
 }
 
 /** The agent records a long loop of purges in parts that begin at most this far apart. */
@@ -56,7 +62,13 @@ export function joinPurgeLoops(accidents: readonly FoundAccident[]): FoundAccide
     }
     const messages = (earlier.audit.messages ?? 0) + (later.audit.messages ?? 0);
     const states = inTimeOrder([...later.states, ...earlier.states]);
-    joined[joined.length - 1] = { ...earlier, audit: { ...earlier.audit, messages, isRepeated: true }, states };
+    const { kind, at, client } = earlier.audit;
+    const subjects = joinSubjects([earlier.audit, later.audit]);
+    joined[joined.length - 1] = {
+      ...earlier,
+      audit: { kind, at, client, messages, subjects, isRepeated: true },
+      states,
+    };
   }
   return joined;
 }

@@ -204,12 +204,12 @@ const united = (some: readonly StreamEntry[], more: readonly StreamEntry[]): Str
     a.takenAt < b.takenAt ? -1 : 1,
   );
 
-const noteOfState = ({ entry, next, until, seenUntil, continuesAfter, survivors }: StreamState): NotedState => ({
+const noteOfState = ({ entry, next, until, seenUntil, continuesAfter, onlyPurged }: StreamState): NotedState => ({
   seenUntil,
   entry,
   next,
   continuesAfter,
-  survivors,
+  onlyPurged,
   until: until?.toISOString(),
 });
 

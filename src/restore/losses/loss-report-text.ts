@@ -172,8 +172,10 @@ function perStream(gaps: readonly DataGap[], text: (gap: DataGap) => string): re
 }
 
 /** "3 messages", "at least 3 messages", or undefined if not one is known. */
-function amountOf({ messages, atLeast }: DataGap): string | undefined {
+function amountOf({ messages, atLeast, atMost }: DataGap): string | undefined {
   if (messages !== null) return countText(messages, "message");
+  if (atMost !== undefined)
+    return `${atLeast ? `${groupDigits(atLeast)} to` : "up to"} ${countText(atMost, "message")}`;
   return atLeast ? `at least ${countText(atLeast, "message")}` : undefined;
 }
 

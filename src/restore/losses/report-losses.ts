@@ -257,8 +257,11 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     if (isCounted && hasNone) return [];
     const isDated = audit !== undefined && !audit.isRepeated && audit.at > from;
     const gap = { from, until: lostBy(facts, from, isDated ? audit.at : seenAt), messages: isCounted ? counted : null };
-    const atLeast = isCounted && verdict === "back" && counted === null ? countPurgedWithoutBackup(facts, audit) : 0;
-    return atLeast > 0 ? { ...gap, atLeast } : gap;
+    if (!isCounted || verdict !== "back" || counted !== null) return gap;
+    const atLeast = Math.max(countPurgedWithoutBackup(facts, audit), audit?.jobs?.minUnsaved ?? 0);
+    const atMost = audit?.jobs?.maxUnsaved;
+    if (atMost === atLeast) return atMost === 0 ? [] : { ...gap, messages: atMost };
+    return { ...gap, ...(atLeast > 0 && { atLeast }), ...(atMost !== undefined && atMost > atLeast && { atMost }) };
   });
 }
 

@@ -76,6 +76,8 @@ export interface DataGap extends OfStream {
   readonly messages: number | null;
   /** If the number is unknown: so many were seen in the stream, or counted by a purge. */
   readonly atLeast?: number | undefined;
+  /** If the number is unknown: no more than so many were purged. */
+  readonly atMost?: number | undefined;
   /** The stream has no backup at all, so the gap is all that it had. */
   readonly hasNoBackup?: boolean | undefined;
 }
