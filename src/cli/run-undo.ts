@@ -8,9 +8,11 @@ import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
+import { readRestores } from "../repository/restores/restore-records.ts";
+import { unreleasedLosses } from "../repository/retention/unreleased-losses.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { hasOpenLoss, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
@@ -75,7 +77,15 @@ export async function listAccidents(
   const [streams, consumers] = [done.flatMap((one) => one.streams), done.flatMap((one) => one.consumers)];
   const unchecked = done.flatMap((one) => one.unchecked);
   const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
-  return { kind: "listed", streams, consumers, failedAccounts, unchecked, unverifiedQueues, exitCode };
+  const lostElsewhere = "survey" in source ? [] : await findLostElsewhere(repository, done[0]?.account);
+  return { kind: "listed", streams, consumers, failedAccounts, unchecked, unverifiedQueues, lostElsewhere, exitCode };
+}
+
+/** A connection reaches one account, but the repository may have open losses in others. As "ACCOUNT/STREAM". */
+async function findLostElsewhere(repository: Repository, connected: string | undefined): Promise<readonly string[]> {
+  const others = [...(await latestEntries(repository)).values()].filter(({ account }) => account !== connected);
+  if (connected === undefined || !others.some(hasOpenLoss)) return [];
+  return unreleasedLosses(others, await readRestores(repository, { after: others })).map(keyOf);
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */
@@ -126,7 +136,7 @@ export async function undoStream(
   };
   const unproven = isIdle ? chosen.unproven : undefined;
   // An undo is idempotent: repeating one that has succeeded succeeds too.
-  const needsTime = unproven !== undefined && unproven.reason !== "restored";
+  const needsTime = unproven !== undefined && unproven.reason !== "restored" && !unproven.restoredAt;
   const exitCode = refusal?.exitCode ?? exitCodeOfRestore(results);
   return {
     kind: "undone",

@@ -112,8 +112,10 @@ describe("the purge of a queue, with its audit event", () => {
     for (const { name } of await story.store.list("log/")) await story.store.delete(name);
 
     await undo(story);
-    assert.deepEqual(await finishJobs(story), [25, 32, 39, 46, 53, 60, 67]);
     assert.deepEqual((await story.backUp()).losses, []);
+    assert.deepEqual(await finishJobs(story), [25, 32, 39, 46, 53, 60, 67]);
+    assert.match(await undo(story), /JOBS was already restored/);
+    assert.deepEqual(await finishJobs(story), []);
   });
 
   it("RP-102: restores only the purged subject, and says how many purged jobs no backup has", async () => {

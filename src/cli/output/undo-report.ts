@@ -39,6 +39,8 @@ export interface ListedAccidents {
   readonly failedAccounts: readonly FailedAccount[];
   /** The streams that do not respond. */
   readonly unchecked: readonly string[];
+  /** The streams with open losses in accounts that the connection does not reach. */
+  readonly lostElsewhere: readonly string[];
   /** How many queues lack messages that may have been finished or purged. */
   readonly unverifiedQueues: number;
   readonly exitCode: ExitCode;
@@ -133,11 +135,17 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
 }
 
 function printListed(result: ListedAccidents): void {
-  const { streams: listed, consumers, failedAccounts, unchecked, unverifiedQueues } = result;
+  const { streams: listed, consumers, failedAccounts, unchecked, unverifiedQueues, lostElsewhere } = result;
   const isComplete = failedAccounts.length + unchecked.length === 0;
   if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
-  else if (listed.length + consumers.length === 0)
+  else if (listed.length + consumers.length + lostElsewhere.length === 0)
     printText(unverifiedQueues > 0 ? "No losses were detected.\n" : "No stream has lost anything that a backup has.\n");
+  if (lostElsewhere.length > 0) {
+    const names = shortNameList(lostElsewhere);
+    printText(
+      suggest(hintWith`Open losses in other accounts: ${names}. For their commands:\n  ${suggested`relight status`}\n`),
+    );
+  }
   if (unchecked.length > 0) printText(`Not checked (no response): ${shortNameList(unchecked)}\n`);
   const { notLoaded = [], streams = [] } = Object.groupBy(listed, ({ accidents }) =>
     accidents[0]?.kind === "failed-to-load" ? "notLoaded" : "streams",

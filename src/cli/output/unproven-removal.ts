@@ -15,11 +15,14 @@ const reasonTexts: Readonly<Record<UnprovenRemoval["reason"], string>> = {
 };
 
 /** Shows the operator what they need to choose a time themselves. `stream`: what a command has to call the queue. */
-export function printUnprovenRemoval(stream: string, { reason, backup, backlog }: UnprovenRemoval): void {
-  printText(`\nCannot tell whether ${stream} was purged. Nothing was changed.\n${reasonTexts[reason]}\n\n`);
+export function printUnprovenRemoval(stream: string, { reason, backup, backlog, restoredAt }: UnprovenRemoval): void {
+  const again = restoredAt ? " again" : "";
+  if (restoredAt) printText(`\n${stream} was already restored at ${timeText(restoredAt)}. That undo is complete.`);
+  printText(`\nCannot tell whether ${stream} was purged${again}. Nothing was changed.\n${reasonTexts[reason]}\n\n`);
   const rows = backlog.map(({ time, messages }) => [timeText(time), groupDigits(messages)]);
   printText(renderTable(["Backup", "Messages"], rows));
   const advice =
+    (restoredAt ? "Stop here unless it was purged a second time, after that restore.\n" : "") +
     "If it was purged, choose the last time before the purge. Jobs that were finished\n" +
     "after that time will run again. The backlog fell most after this one:";
   printText(suggest(hintWith`\n${advice}\n  ${suggested`relight undo ${stream} --at ${backup}`}\n`));

@@ -4,6 +4,7 @@ import { runRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
 import { forgetSnapshots } from "../../repository/retention/forget.ts";
+import { Run } from "../../repository/runs/run.ts";
 import { auditText } from "../../repository/snapshots/loss-record.ts";
 import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import type { Alarm } from "./alarm.ts";
@@ -41,6 +42,19 @@ describe("loss records", () => {
     await forgetSnapshots(repository, { last: 1 });
     assert.deepEqual(await lossAlarms(story), alarms);
     assert.equal((await lostStreams(repository, alarms[0]?.incident ?? "")).length, names.length);
+  });
+
+  it("are mentioned by the undo list of another account", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { repository, server, store } = story;
+    await createStream(server.nc, { name: "A", subjects: ["A.>"] });
+    const { streams, finished } = (await story.backUp()).snapshot;
+    await using run = await Run.begin(repository);
+    const gone = streams.map((entry) => ({ ...entry, account: "SHOP", vanishedAt: finished }));
+    await run.commit({ tool: "test", server: "", unexpected: [], streams: [...streams, ...gone] });
+    const { stdout } = await runRelight(server.directory, ["undo", "-r", store.address, "-s", server.server.url]);
+    assert.match(stdout, /Open losses in other accounts: SHOP\/A/);
+    assert.doesNotMatch(stdout, /No stream has lost/);
   });
 
   it("name the client of an incident only if it has caused all of its losses", () => {

@@ -27,6 +27,8 @@ export interface UnprovenRemoval {
   readonly backup: string;
   /** That backup and the most recent ones, oldest first. */
   readonly backlog: readonly BacklogSample[];
+  /** Set if jobs were restored so recently that this is probably a repeated undo; RFC 3339. */
+  readonly restoredAt?: string | undefined;
 }
 
 /** What the counters say about the recent history of a queue. */
@@ -60,6 +62,7 @@ interface Step {
 }
 
 const shownBackups = 8;
+const repeatedWithinMs = 3_600_000;
 /** The follower reads the consumers every few states, and later readings add little. */
 const maxLaterReadings = 16;
 
@@ -91,9 +94,12 @@ export async function findQueuePurges(
   if (!largestFall) return { purges };
   const { entry, result } = largestFall;
   const others = backlog.slice(0, shownBackups).filter(({ time }) => time !== entry.takenAt);
+  const restore = search.restores.findLast((record) => keyOf(record) === keyOf(last) && record.returned > 0);
+  const isRepeat = restore !== undefined && Date.parse(last.takenAt) - Date.parse(restore.at) < repeatedWithinMs;
   const unproven: UnprovenRemoval = {
     reason: result.kind === "unproven" ? result.reason : "delivered",
     backup: entry.takenAt,
+    ...(isRepeat && { restoredAt: restore.at }),
     backlog: [...others, toSample(entry)].sort((a, b) => a.time.localeCompare(b.time)),
   };
   return { purges, unproven };

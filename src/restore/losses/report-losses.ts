@@ -258,21 +258,11 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     const isDated = audit !== undefined && !audit.isRepeated && audit.at > from;
     const gap = { from, until: lostBy(facts, from, isDated ? audit.at : seenAt), messages: isCounted ? counted : null };
     if (!isCounted || verdict !== "back" || counted !== null) return gap;
-    const atLeast = Math.max(countPurgedWithoutBackup(facts, audit), audit?.jobs?.minUnsaved ?? 0);
+    const atLeast = audit?.jobs?.minUnsaved ?? 0;
     const atMost = audit?.jobs?.maxUnsaved;
     if (atMost === atLeast) return atMost === 0 ? [] : { ...gap, messages: atMost };
     return { ...gap, ...(atLeast > 0 && { atLeast }), ...(atMost !== undefined && atMost > atLeast && { atMost }) };
   });
-}
-
-/** A lower bound, because the backup may also have jobs that were finished before the purge. */
-function countPurgedWithoutBackup(
-  { plan: { merge }, unreadable, returned }: StreamFacts,
-  audit: AuditEvidence | undefined,
-): number {
-  if (!merge || audit?.messages === undefined) return 0;
-  const withoutRoom = merge.removedAgain.reduce((sum, { messages }) => sum + messages, 0);
-  return audit.messages - returned - unreadable - withoutRoom;
 }
 
 /** The earliest time at which the loss is known to have happened. */
