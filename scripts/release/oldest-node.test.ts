@@ -6,6 +6,7 @@ import { inScratch, runProgram } from "../../src/drill/servers/run-program.ts";
 import { readProjectFile } from "../../test/support/documented-rules.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { fetchNode, ownTarget } from "../binary/node-programs.ts";
 import { root } from "../project-root.ts";
 import { tryMainJob } from "./main-job.ts";
@@ -23,7 +24,7 @@ await repository.restore({ server, context: false, timeout: "60s" }, { streams: 
 `;
 
 describe(`Node ${oldest}, the oldest that the package names`, () => {
-  it("runs the main job, with the command and with the library", () =>
+  it("runs the main job, with the command and with the library", widens, () =>
     inScratch(async (scratch) => {
       const node = await fetchNode(ownTarget(), scratch, oldest);
       await tryMainJob([node, join(root, "bin", "relight.js")]);
@@ -35,7 +36,8 @@ describe(`Node ${oldest}, the oldest that the package names`, () => {
       const args = ["--input-type=module", "--eval", usesLibrary, story.store.address, server.url];
       await runProgram(node, args, { cwd: root, timeoutMs: 120_000 });
       assert.equal((await session.api.streamInfo("COPY")).state.messages, 10);
-    }));
+    }),
+  );
 
   it("has all that the sources take from the types for `using`", () => {
     const sources = globSync("src/**/*.ts", { cwd: root }).filter((file) => !file.endsWith(".test.ts"));
