@@ -1,5 +1,5 @@
 import { readFromSequence } from "../../../backup/repository/read-messages.ts";
-import { ignoring, RelightError } from "../../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
 import { messagesOf } from "../../../formats/message-batches.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
@@ -148,8 +148,11 @@ export class Receipts {
    * RESTORE_FAILED if the server refuses the step, CANCELLED, and what a request throws.
    */
   write(context: Context, step: Step): Promise<void> {
-    // A cluster cannot compare the sequence while it replicates another step.
-    return retry(context, timings.replication, () => this.#publish(step), hasErrCode(...busyCodes));
+    // A cluster cannot compare the sequence while it replicates another step. And it confirms a new stream before every
+    // server knows its subjects. Nothing was stored in either case, so a retry is safe.
+    const isTransient = (error: unknown): boolean =>
+      hasErrCode(...busyCodes)(error) || isRelightError(error, "JETSTREAM_UNAVAILABLE");
+    return retry(context, timings.replication, () => this.#publish(step), isTransient);
   }
 
   async #publish(step: Step): Promise<void> {
