@@ -12,6 +12,7 @@ import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
+import { perStreamMarker, perStreamMarkerText } from "./snapshots/expiry-notes.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
 import { withSegments } from "./snapshots/record-index.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshots/snapshot.ts";
@@ -167,7 +168,8 @@ export class Repository implements Catalogue {
 
   async readSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {
     try {
-      return this.timeline.corrections.snapshot(decodeSnapshot(id, await this.readNote(name)));
+      const stored = decodeSnapshot(id, await this.readNote(name));
+      return this.timeline.expiry.backups.removeFrom(this.timeline.corrections.snapshot(stored));
     } catch (error) {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
@@ -195,10 +197,20 @@ export class Repository implements Catalogue {
   }
 
   /** The bytes that `writeNote` stores. */
-  async sealNote(name: string, content: object): Promise<Uint8Array> {
+  sealNote(name: string, content: object): Promise<Uint8Array> {
+    return this.#seal(name, JSON.stringify(content));
+  }
+
+  async #seal(name: string, text: string): Promise<Uint8Array> {
     const object = await ObjectWriter.begin(name, await this.#keyFor("catalogue"));
-    object.add(await compress(Buffer.from(JSON.stringify(content))));
+    object.add(await compress(Buffer.from(text)));
     return object.finish();
+  }
+
+  async enablePerStreamRetention(): Promise<void> {
+    if ((await this.store.list(perStreamMarker)).length > 0) return;
+    const marker = await this.#seal(perStreamMarker, perStreamMarkerText);
+    await this.store.put(perStreamMarker, marker).catch(ignoring("OBJECT_EXISTS"));
   }
 
   async packs(): Promise<readonly PackObject[]> {

@@ -105,6 +105,7 @@ export class ModelCatalogue implements Catalogue {
   }
 
   writeNote = (name: string, content: object): Promise<void> => this.#put(name, content);
+  enablePerStreamRetention = (): Promise<void> => Promise.reject(new Error("the model has one policy"));
   messageWriter = (): PieceWriter => this.#writer();
   recordWriter = (): PieceWriter => this.#writer();
 

@@ -103,6 +103,7 @@ export class PlainCatalogue implements Catalogue {
   }
 
   readSnapshot = async ({ name }: SnapshotName): Promise<Snapshot> => (await this.readNote(name)) as Snapshot;
+  enablePerStreamRetention = (): Promise<void> => Promise.reject(new Error("a plain catalogue has one policy"));
   writeSnapshot = noBackups;
   messageWriter = noBackups;
   recordWriter = noBackups;

@@ -145,7 +145,7 @@ const policyOf = (named: readonly string[], flags: ForgetFlags): ForgetPolicy =>
 
 /** `forgetSnapshots` refuses the same. This names the flags, and comes before the question for a password. */
 async function validatePolicy(named: readonly string[], flags: ForgetFlags): Promise<void> {
-  const { policyFault } = await import("../../repository/retention/forget.ts");
+  const { policyFault } = await import("../../repository/retention/policy.ts");
   const fault = policyFault(policyOf(named, flags));
   if (fault === undefined) return;
   if (fault === "both") throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);

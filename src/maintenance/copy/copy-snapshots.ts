@@ -3,8 +3,10 @@ import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { earlierClock, type ForgetPolicy, planForget } from "../../repository/retention/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
+import type { ForgetPolicy } from "../../repository/retention/policy.ts";
+import { earlierClock } from "../../repository/retention/retention-facts.ts";
+import { selectSnapshots } from "../../repository/retention/select-snapshots.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { isArchived } from "../../repository/runs/usable-packs.ts";
 import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";
@@ -211,8 +213,7 @@ async function withoutAcceptedDamage(
  */
 async function keptBy(context: Context, policy: ForgetPolicy, source: Repository): Promise<ReadonlySet<string>> {
   const all = await source.snapshots();
-  const decisions = planForget(all, policy, { now: await earlierClock(source), held: new Set() });
-  const kept = decisions.filter(({ reasons }) => reasons.length > 0).map(({ snapshot }) => snapshot.id);
+  const kept = [...selectSnapshots(all, policy, await earlierClock(source)).keys()].map(({ id }) => id);
   const last = await lastRuns(source);
   const newest = newestCover(last).items;
   const counts = ({ shard, finished }: Snapshot): boolean =>

@@ -84,7 +84,7 @@ export function streamMatcher(patterns: readonly string[]): (stream: Named) => b
  * The index of the last pattern that a stream fits, or -1. A site has patterns for each of its accounts, so a stream is
  * not compared with those that begin with another account.
  */
-function lastFitFinder(patterns: readonly string[]): (stream: Named) => number {
+export function lastFitFinder(patterns: readonly string[]): (stream: Named) => number {
   const expressions = patterns.map((pattern, index) => {
     const escaped = pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*");
     const start = /^[^*/]*(?=\/)/.exec(pattern)?.[0];

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { damaged, entryOf, hourMs, hoursAgo, PlainCatalogue, start } from "../../../test/support/plain-catalogue.ts";
+import { retentionFacts } from "../../../test/support/retention-facts.ts";
 import type { Question } from "../known-site.ts";
 import { logName } from "../log/log-names.ts";
 import { noteName } from "../sites/site-list.ts";
@@ -8,7 +9,10 @@ import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { writeRelease } from "../snapshots/releases.ts";
 import { parseShard } from "../snapshots/shard.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
-import { earlierClock, type ForgetPolicy, forgetSnapshots, lastBackups, planForget, policyFault } from "./forget.ts";
+import { type ForgetPolicy, forgetSnapshots } from "./forget.ts";
+import { planRetention } from "./plan-retention.ts";
+import { policyFault } from "./policy.ts";
+import { earlierClock, lastBackups } from "./retention-facts.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 /** A policy that keeps none of the snapshots in these tests. */
@@ -33,7 +37,7 @@ async function forget(catalogue: PlainCatalogue, policy: ForgetPolicy): Promise<
 
 describe("a retention policy", () => {
   it("needs either a rule that keeps something or named snapshots", () => {
-    for (const rule of ["last", "hourly", "daily", "weekly", "monthly"]) {
+    for (const rule of ["last", "hourly", "daily", "weekly", "monthly", "yearly"]) {
       assert.equal(policyFault({ [rule]: 1 }), undefined);
       assert.equal(policyFault({ [rule]: 0 }), "no rule");
       assert.equal(policyFault({ [rule]: 1, only: [] }), "both");
@@ -58,7 +62,8 @@ describe("a retention policy", () => {
       const [time, shard = ""] = id.split(" ");
       return { id, name: id, time: new Date(`${time}Z`), shard: parseShard(shard) };
     });
-    return planForget(names, policy, { now, held: new Set(held) }).map(({ reasons }) => reasons);
+    const facts = retentionFacts(names, { now, holds: held.map((snapshot) => ({ snapshot })) });
+    return planRetention(facts, policy).snapshots.map(({ reasons }) => reasons);
   }
 
   // The first and the last moment of a period, and its neighbours. 23 February is a Monday.

@@ -16,6 +16,18 @@ export async function heldSnapshots(catalogue: Catalogue): Promise<ReadonlySet<s
   return new Set((await listOwn(catalogue.store, prefix)).map(({ name }) => name.slice(prefix.length)));
 }
 
+export interface Hold {
+  /** Its id. */
+  readonly snapshot: string;
+  /** Set for a safety hold: the streams that it covers, as "ACCOUNT/STREAM". */
+  readonly streams?: readonly string[] | undefined;
+}
+
+/** The holds that are in force at a time. */
+export async function readHolds(catalogue: Catalogue, _now: Date): Promise<readonly Hold[]> {
+  return [...(await heldSnapshots(catalogue))].map((snapshot) => ({ snapshot }));
+}
+
 /** Protects a snapshot from every forget policy, and returns its id. Throws SNAPSHOT_NOT_FOUND. */
 export async function holdSnapshot(
   catalogue: Catalogue,

@@ -5,7 +5,8 @@ import { listOwn } from "../store/object-names.ts";
 import type { StoredObject } from "../store/store.ts";
 
 /** No backup needs notes, reports, holds or leases. If a store refused to delete one, a new lock would keep it for ever. */
-const lastingKinds = /^(?:config$|site-list\/|sites\/|packs\/|logs\/|snapshots\/(?:\d|clock-|release-[0-9a-f]+$))/;
+const lastingKinds =
+  /^(?:config$|site-list\/|sites\/|packs\/|logs\/|snapshots\/(?:\d|clock-|(?:release|expired)-[0-9a-f]+$))/;
 
 /** Tells which objects get new locks. `spare`: the names that no wanted backup needs. Throws the store's errors. */
 export async function findLasting(

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { dayMs, hourMs } from "../../time/duration.ts";
-import { type ForgetPolicy, planForget } from "../retention/forget.ts";
+import type { ForgetPolicy } from "../retention/policy.ts";
+import { selectSnapshots } from "../retention/select-snapshots.ts";
 import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { isInShard, parseShard, randomPart, shardOf, shardOfId, shardText } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
@@ -61,12 +62,10 @@ describe("shards", () => {
 
 describe("retention with shards", () => {
   function kept(names: readonly Run[], policy: ForgetPolicy): string {
-    const decisions = planForget(names, policy, { now: new Date(start + 99 * dayMs), held: new Set() });
-    return decisions
-      .filter(({ reasons }) => reasons.length > 0)
-      .map(
-        ({ snapshot: { shard, time } }) => `${Math.floor((+time - start) / dayMs)}:${shard ? shardText(shard) : "all"}`,
-      )
+    const selected = selectSnapshots(names, policy, new Date(start + 99 * dayMs));
+    return names
+      .filter((name) => selected.has(name))
+      .map(({ shard, time }) => `${Math.floor((+time - start) / dayMs)}:${shard ? shardText(shard) : "all"}`)
       .join(" ");
   }
 

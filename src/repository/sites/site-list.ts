@@ -5,6 +5,7 @@ import { isOtherSite } from "../../jetstream/site-of.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { isSiteName, type KnownSite, type Stay } from "../known-site.ts";
 import type { Repository } from "../repository.ts";
+import { perStreamMarker } from "../snapshots/expiry-notes.ts";
 import { lastRuns, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import { type Snapshot, timeOf } from "../snapshots/snapshot.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
@@ -97,7 +98,7 @@ export async function withSites<Result>(
 /** Throws the store's errors. */
 export async function hasBackups(repository: Repository, site: Pick<KnownSite, "number">): Promise<boolean> {
   const { objects } = await listOwnEnds(repository.ofSite(blankSite(site.number)).store, "snapshots/");
-  return objects.some(({ name }) => timeOf(name.slice("snapshots/".length)) !== undefined);
+  return objects.some(({ name }) => name !== perStreamMarker && timeOf(name.slice("snapshots/".length)) !== undefined);
 }
 
 /**

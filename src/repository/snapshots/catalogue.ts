@@ -1,5 +1,6 @@
 import type { PackWriter } from "../packs/pack-writer.ts";
 import type { Store, StoredObject } from "../store/store.ts";
+import type { ExpiryReader } from "./expiry-notes.ts";
 import type { Shard } from "./shard.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { TimeCorrections } from "./time-corrections.ts";
@@ -40,6 +41,8 @@ export interface SnapshotOrder {
   readonly created: Date;
   /** As of the last listing of snapshots. */
   readonly corrections: TimeCorrections;
+  /** As of the last listing of snapshots. */
+  readonly expiry: Pick<ExpiryReader, "isPerStream" | "backups" | "notes">;
   /** The snapshot as it was written. Undefined if it cannot be read. */
   stored(name: SnapshotName): Promise<Snapshot | undefined>;
   /** The newest time that a server gave to a stream or message of the snapshot, in ms. It was made after that. */
@@ -60,13 +63,15 @@ export interface Catalogue {
   packs(): Promise<readonly PackObject[]>;
   /** Oldest first. */
   snapshots(wanted?: WantedSnapshots): Promise<readonly SnapshotName[]>;
-  /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
+  /** Leaves out the backups that had expired at the last listing. Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
   readSnapshot(name: SnapshotName): Promise<Snapshot>;
   /** Makes a run visible, and returns the object's name. All packs of the snapshot must already be durable. */
   writeSnapshot(snapshot: Snapshot): Promise<string>;
   /** The JSON in a small object. Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
   readNote(name: string): Promise<unknown>;
   writeNote(name: string, content: object): Promise<void>;
+  /** Locks earlier releases out of this site, for good. Call it before anything depends on retention per stream. */
+  enablePerStreamRetention(): Promise<void>;
   messageWriter(): PieceWriter;
   recordWriter(): PieceWriter;
 }

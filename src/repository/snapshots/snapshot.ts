@@ -92,6 +92,8 @@ export interface Snapshot {
   readonly beforeReplacing?: true | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
+  /** Streams whose backups retention has removed from this snapshot. They existed, and are not in `streams`. */
+  readonly expired?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
   readonly unexpected: readonly Unexpected[];
   /** Bytes that the run added to the repository. */
   readonly addedBytes: number;

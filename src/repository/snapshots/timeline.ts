@@ -5,6 +5,7 @@ import { byPlace, type PiecePlace } from "../packs/pack-writer.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
 import type { Store, StoredObject } from "../store/store.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
+import { ExpiryReader, perStreamMarker } from "./expiry-notes.ts";
 import { isUnreadable, newestRuns } from "./latest-entries.ts";
 import { placeByContent } from "./misdated-snapshots.ts";
 import { shardOfId } from "./shard.ts";
@@ -39,9 +40,11 @@ export class Timeline implements SnapshotOrder {
   /** Corrections that follow from the content of snapshots and are not stored yet, and for which list they hold. */
   #found: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = noneFound;
   corrections = new TimeCorrections();
+  readonly expiry: ExpiryReader;
 
   constructor(objects: Objects, created: Date) {
     this.#objects = objects;
+    this.expiry = new ExpiryReader(objects);
     this.created = created;
   }
 
@@ -54,6 +57,7 @@ export class Timeline implements SnapshotOrder {
   async newest(atLeast?: number): Promise<readonly SnapshotName[]> {
     const { objects, wholeFrom } = await listOwnEnds(this.#objects.store, prefix, atLeast);
     if (wholeFrom === undefined) return await this.#order(objects);
+    await this.expiry.refresh(objects);
     const noted = await this.#readNotes(objects);
     const corrections = new TimeCorrections(noted);
     const names = sorted(namesOf(objects), corrections);
@@ -69,6 +73,7 @@ export class Timeline implements SnapshotOrder {
   }
 
   async #order(objects: readonly StoredObject[]): Promise<readonly SnapshotName[]> {
+    await this.expiry.refresh(objects);
     const noted = await this.#readNotes(objects);
     const named = namesOf(objects);
     const found = await this.#find(this.#byTrust(sorted(named, new TimeCorrections(noted)), objects));
@@ -165,7 +170,7 @@ const namesOf = (objects: readonly StoredObject[]): readonly SnapshotName[] =>
     const id = name.slice(prefix.length);
     const time = timeOf(id);
     const shard = shardOfId(id);
-    return time === undefined ? [] : [{ id, name, time, ...(shard && { shard }) }];
+    return time === undefined || name === perStreamMarker ? [] : [{ id, name, time, ...(shard && { shard }) }];
   });
 
 /** Snapshots of the same time keep the order of their ids. */
