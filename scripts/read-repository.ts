@@ -1,5 +1,5 @@
-// Reads the messages of a repository without Relight, as docs/design/repository.md describes. This file may import
-// only Node's modules and age, so that a copy of it works on its own.
+// Reads the messages of a repository without Relight, as repository.md and retention.md in docs/design describe.
+// This file may import only Node's modules and age, so that a copy of it works on its own.
 import { createDecipheriv } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync, statSync } from "node:fs";
@@ -42,8 +42,25 @@ interface Snapshot {
   readonly packs: readonly string[];
   readonly streams: readonly [string, string, [number, number, number], unknown, number, number, string][];
   readonly safety?: readonly number[];
+  readonly expired?: readonly { readonly account: string; readonly stream: string }[];
   readonly ofShard?: Snapshot;
 }
+
+interface ExpiryNote {
+  readonly snapshots: readonly string[];
+  /** By "ACCOUNT/STREAM": positions in `snapshots`, counted from 1. */
+  readonly streams: ReadonlyMap<string, readonly Range[]>;
+}
+
+/** A part of an original pack, and where a trimmed pack has it. */
+interface KeptRange {
+  readonly offset: number;
+  readonly length: number;
+  readonly storedAt: number;
+}
+
+/** It is named like a snapshot, but only marks a site with retention per stream. */
+const perStreamMarker = "99991231T235959.999Z-00000000";
 
 interface Entry {
   /** "ACCOUNT/STREAM". */
@@ -209,6 +226,34 @@ function continuation(record: StreamRecord, takenAt: string, chain: readonly Cha
 const namesIn = (directory: string, pattern: RegExp): string[] =>
   (existsSync(directory) ? readdirSync(directory) : []).filter((name) => pattern.test(name)).sort();
 
+function readFileRange(path: string, offset: number, length: number): Buffer {
+  const [file, bytes] = [openSync(path, "r"), Buffer.alloc(length)];
+  try {
+    if (readSync(file, bytes, 0, length, offset) < length) throw new Error("it is truncated");
+    return bytes;
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** Reads the table at the start of a trimmed pack. */
+function readKeptRanges(path: string): readonly KeptRange[] {
+  const start = readFileRange(path, 0, 12);
+  const count = start.readUInt32LE(8);
+  const tableLength = 16 + 8 * count;
+  if (start.toString("latin1", 0, 8) !== "RELTRIM1" || tableLength > statSync(path).size)
+    throw new Error("its trimmed generation has no table");
+  const table = readFileRange(path, 0, tableLength);
+  if (table.readUInt32LE(tableLength - 4) !== crc32(table.subarray(0, -4)))
+    throw new Error("the table of its trimmed generation is damaged");
+  let end = tableLength;
+  return Array.from({ length: count }, (_, index) => {
+    const [offset, length] = [table.readUInt32LE(12 + 8 * index), table.readUInt32LE(16 + 8 * index)];
+    end += length;
+    return { offset, length, storedAt: end - length };
+  });
+}
+
 /** The repository's own keys, from every key file that opens. */
 async function openKeys(directory: string, { password, identities = [] }: Access): Promise<Decrypter> {
   const holder = new Decrypter();
@@ -235,6 +280,8 @@ export class RepositoryReader {
   readonly #keys: Decrypter;
   readonly #warn: Access["warn"];
   readonly #headers = new Map<string, { readonly dataKey: Uint8Array; readonly length: number }>();
+  readonly #expiryNotes = new Map<string, ExpiryNote | undefined>();
+  readonly #trimmedPacks = new Map<string, { readonly path: string; readonly ranges: readonly KeptRange[] }>();
   #site: SiteNote = {};
 
   private constructor(directory: string, keys: Decrypter, { site = 1, warn }: Access) {
@@ -263,14 +310,25 @@ export class RepositoryReader {
     return join(name.startsWith("site-list/") ? this.#directory : this.#folder, name);
   }
 
+  /** For a trimmed pack, `offset` is the one in the original. */
   #bytes(name: string, offset: number, length: number): Buffer {
-    const [file, bytes] = [openSync(this.#pathOf(name), "r"), Buffer.alloc(length)];
-    try {
-      if (readSync(file, bytes, 0, length, offset) < length) throw new Error("it is truncated");
-      return bytes;
-    } finally {
-      closeSync(file);
-    }
+    const original = this.#pathOf(name);
+    if (!name.startsWith("packs/") || existsSync(original)) return readFileRange(original, offset, length);
+    const { path, ranges } = this.#oldestGeneration(name.slice("packs/".length));
+    const range = ranges.findLast((candidate) => candidate.offset <= offset);
+    if (!range || offset + length > range.offset + range.length) throw new Error("a prune has removed this piece");
+    return readFileRange(path, range.storedAt + offset - range.offset, length);
+  }
+
+  #oldestGeneration(pack: string): { readonly path: string; readonly ranges: readonly KeptRange[] } {
+    const cached = this.#trimmedPacks.get(pack);
+    if (cached && existsSync(cached.path)) return cached;
+    const oldest = namesIn(this.#pathOf("packs"), /^trimmed-/).find((name) => name.startsWith(`trimmed-${pack}-`));
+    if (oldest === undefined) throw new Error("it is missing");
+    const path = this.#pathOf(`packs/${oldest}`);
+    const generation = { path, ranges: readKeptRanges(path) };
+    this.#trimmedPacks.set(pack, generation);
+    return generation;
   }
 
   /** `base`: where the header begins. Only the index of a log object does not begin at 0. */
@@ -295,7 +353,7 @@ export class RepositoryReader {
   async piece(name: string, place?: Omit<Place, "pack">): Promise<Buffer> {
     try {
       const isIndex = place === undefined && name.startsWith("logs/");
-      const end = statSync(this.#pathOf(name)).size - (isIndex ? 4 : 0);
+      const end = place ? 0 : statSync(this.#pathOf(name)).size - (isIndex ? 4 : 0);
       const base = isIndex ? end - this.#bytes(name, end, 4).readUInt32LE() : 0;
       const header = await this.#header(name, base);
       const { offset, length } = place ?? { offset: header.length, length: end - base - header.length };
@@ -320,38 +378,68 @@ export class RepositoryReader {
     const writers = folder === "logs" ? [...setAside, aside].flatMap((one) => one?.writers ?? []) : [];
     const compact = (time: string): string => time.replace(/[-:]/g, "");
     return namesIn(this.#pathOf(folder), /^\d{8}T[\d.]+Z-[-.\dTZa-f]+$/).filter((id) => {
+      if (id === perStreamMarker) return false;
       const [time = "", writer = ""] = id.split("-");
       const isSetAside = setAside.some(({ from, until }) => compact(from) <= time && time < compact(until));
       return !isSetAside && !writers.includes(writer) && !aside?.names.includes(`${folder}/${id}`);
     });
   }
 
-  async #entries(id: string): Promise<readonly Entry[]> {
+  /** A note that cannot be read expires nothing. */
+  async #readExpiryNotes(): Promise<readonly ExpiryNote[]> {
+    const names = namesIn(this.#pathOf("snapshots"), /^expired-[0-9a-f]+$/);
+    for (const name of names.filter((listed) => !this.#expiryNotes.has(listed))) {
+      type StoredNote = { readonly snapshots: readonly string[]; readonly streams: Readonly<Record<string, string>> };
+      const note = await this.json<StoredNote>(`snapshots/${name}`).catch((error) => this.#skip(error));
+      const streams = Object.entries(note?.streams ?? {}).map(
+        ([stream, positions]) => [stream, rangesIn(Buffer.from(positions, "base64"))] as const,
+      );
+      this.#expiryNotes.set(name, note && { snapshots: note.snapshots, streams: new Map(streams) });
+    }
+    return names.flatMap((name) => this.#expiryNotes.get(name) ?? []);
+  }
+
+  /** `expired`: the "ACCOUNT/STREAM" of the backups that retention has removed. */
+  async #readSnapshot(
+    id: string,
+    notes: readonly ExpiryNote[],
+  ): Promise<{ readonly entries: readonly Entry[]; readonly expired: readonly string[] }> {
     const stored = await this.json<Snapshot>(`snapshots/${id}`);
-    const { packs, streams, safety = [] } = stored.ofShard ?? stored;
-    return streams.map(([account, stream, [pack, offset, length], , messages, , takenAt], index) => ({
+    const { packs, streams, safety = [], expired: notCopied = [] } = stored.ofShard ?? stored;
+    const expired = new Set(notCopied.map(({ account, stream }) => `${account}/${stream}`));
+    for (const note of notes) {
+      const position = note.snapshots.indexOf(id) + 1;
+      for (const [stream, positions] of note.streams)
+        if (positions.some(([first, last]) => first <= position && position <= last)) expired.add(stream);
+    }
+    const entries = streams.map(([account, stream, [pack, offset, length], , messages, , takenAt], index) => ({
       stream: `${account}/${stream}`,
       record: { pack: packs[pack] as string, offset, length },
       messages,
       takenAt,
       isSafety: safety.includes(index),
     }));
+    return { entries: entries.filter(({ stream }) => !expired.has(stream)), expired: [...expired] };
   }
 
-  /** The entries of all snapshots, oldest first. */
+  /** The entries of all snapshots, oldest first, without those that have expired. */
   async *list(): AsyncGenerator<Entry & { readonly snapshot: string }> {
+    const notes = await this.#readExpiryNotes();
     for (const snapshot of this.history("snapshots")) {
-      const entries = await this.#entries(snapshot).catch((error) => this.#skip(error));
-      for (const entry of entries ?? []) yield { snapshot, ...entry };
+      const content = await this.#readSnapshot(snapshot, notes).catch((error) => this.#skip(error));
+      for (const entry of content?.entries ?? []) yield { snapshot, ...entry };
     }
   }
 
   /** The stream's entry in a snapshot, or else its last backup. */
   async #entry(wanted: string, snapshot?: string): Promise<Entry> {
     const found = new Map<string, Entry>();
-    for await (const entry of snapshot ? await this.#entries(snapshot) : this.list()) {
-      const isWanted =
-        (entry.stream === wanted || entry.stream.endsWith(`/${wanted}`)) && (snapshot || !entry.isSafety);
+    const isNamed = (stream: string): boolean => stream === wanted || stream.endsWith(`/${wanted}`);
+    const content = snapshot ? await this.#readSnapshot(snapshot, await this.#readExpiryNotes()) : undefined;
+    const expired = content?.expired.find(isNamed);
+    if (expired) throw new Error(`the backup of ${expired} in snapshot ${snapshot} has expired`);
+    for await (const entry of content?.entries ?? this.list()) {
+      const isWanted = isNamed(entry.stream) && (snapshot || !entry.isSafety);
       if (isWanted && entry.takenAt >= (found.get(entry.stream)?.takenAt ?? "")) found.set(entry.stream, entry);
     }
     const [entry, other] = found.values();
