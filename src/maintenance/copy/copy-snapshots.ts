@@ -1,33 +1,30 @@
 import { defaultCompareWithinMs } from "../../backup/repository/due-slice.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
 import type { ForgetPolicy } from "../../repository/retention/policy.ts";
-import { earlierClock } from "../../repository/retention/retention-facts.ts";
-import { selectSnapshots } from "../../repository/retention/select-snapshots.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { isArchived } from "../../repository/runs/usable-packs.ts";
 import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
-import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
-import { isDamage, lastRuns, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { isDamage, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
-import { newestCover, overlaps } from "../../repository/snapshots/shard-cover.ts";
+import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import { lastVerification } from "../../repository/verify/verification-reports.ts";
-import { type Context, clockOf } from "../../system/context.ts";
+import type { Context } from "../../system/context.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
 import { repackCopy, repackTurns } from "./repack-copy.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
+import { findWantedBackups } from "./wanted-backups.ts";
 
 export interface CopyOptions extends Context {
   /** Ids or unique parts of them, or "latest". Default: all. */
   readonly snapshots?: readonly string[] | undefined;
-  /** Skip the snapshots that this policy would delete at once. */
+  /** Skip the backups that this policy would remove at once. */
   readonly policy?: ForgetPolicy | undefined;
   /** The snapshots are no part of the site's history, so `latest` stays as it is. */
   readonly areSetAside?: boolean | undefined;
@@ -70,7 +67,12 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   }
   if (!options.dryRun) await copyCorrections(source, target);
   await using run = options.dryRun ? undefined : await Run.begin(target);
-  const { missing, there, near, leftOut } = await chooseSnapshots(source, target, options);
+  const wanted = options.policy && (await findWantedBackups(options, source, options.policy));
+  const { missing, there, near, leftOut } = await chooseSnapshots(source, target, options.snapshots, wanted?.snapshots);
+  const readWanted = async (name: SnapshotName): Promise<Snapshot> => {
+    const snapshot = await source.readSnapshot(name);
+    return wanted?.filter(snapshot) ?? snapshot;
+  };
   const results: CopiedSnapshot[] = [];
   const settle = (result: CopiedSnapshot): void => {
     results.push(result);
@@ -85,7 +87,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   if (run === undefined) {
     for (const name of missing)
       await eachSnapshot(source, name, settle, async () => {
-        const plan = await planSnapshotCopy(source, await source.readSnapshot(name), copied);
+        const plan = await planSnapshotCopy(source, await readWanted(name), copied);
         markAsCopied(copied, plan);
         return { id: name.id, status: "planned", streams: plan.snapshot.streams.length, bytes: plan.bytes };
       });
@@ -105,7 +107,8 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   for (const name of missing)
     await eachSnapshot(source, name, settle, async () => {
       const { id } = name;
-      const plan = await planSnapshotCopy(source, await source.readSnapshot(name), copied);
+      const plan = await planSnapshotCopy(source, await readWanted(name), copied);
+      if (plan.snapshot.expired) await target.enablePerStreamRetention();
       const onBytes = (done: number): void => options.onBytes?.({ id, done, total: plan.bytes });
       const entries = await copyPieces({ ...context, onBytes }, plan);
       const turn = turns.get(id);
@@ -124,7 +127,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   if (!options.areSetAside) await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
   if (options.snapshots?.includes("latest") ?? true) {
-    const since = options.policy ? clockOf(options).now() - (options.policy.momentsMs ?? defaultMomentsMs) : 0;
+    const since = wanted?.logSince ?? 0;
     await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
   }
   return { results, there: there.length, leftOut };
@@ -169,13 +172,13 @@ interface ChosenSnapshots {
 async function chooseSnapshots(
   source: Repository,
   target: Repository,
-  { snapshots: wanted, policy, clock }: CopyOptions,
+  wanted: CopyOptions["snapshots"],
+  kept: ReadonlySet<string> | undefined,
 ): Promise<ChosenSnapshots> {
   const all = await source.snapshots();
   const copies = new Set((await target.snapshots()).map(({ id }) => id));
   const named =
     wanted && new Set((await Promise.all(wanted.map((one) => findSnapshots(source, one)))).flat().map(({ id }) => id));
-  const kept = policy && (await keptBy({ clock }, policy, source));
   const chosen = all.filter(({ id }) => (named?.has(id) ?? true) && (kept?.has(id) ?? true));
   const lacking = chosen.filter(({ id }) => !copies.has(id));
   const missing = named ? lacking : await withoutAcceptedDamage(source, lacking, newestCover(all).items);
@@ -205,23 +208,6 @@ async function withoutAcceptedDamage(
   if (names.every((name) => newest.includes(name))) return names;
   const damaged = new Set((await lastVerification(source))?.accepted?.flatMap(({ snapshots }) => snapshots));
   return names.filter((name) => !damaged.has(name.id) || newest.includes(name));
-}
-
-/**
- * Returns the snapshots that the policy keeps, plus the last run and all runs that overlapped it. Each of those may
- * hold the last backup of a stream.
- */
-async function keptBy(context: Context, policy: ForgetPolicy, source: Repository): Promise<ReadonlySet<string>> {
-  const all = await source.snapshots();
-  const kept = [...selectSnapshots(all, policy, await earlierClock(source)).keys()].map(({ id }) => id);
-  const last = await lastRuns(source);
-  const newest = newestCover(last).items;
-  const counts = ({ shard, finished }: Snapshot): boolean =>
-    newest.some((one) => overlaps(one.shard, shard) && finished >= one.started);
-  const before = clockOf(context).now() - (policy.momentsMs ?? defaultMomentsMs);
-  const { needed } = await planExpiry(source, { before, snapshots: all, last: new Map() });
-  const { holders } = await readLastBackups(source);
-  return new Set([...kept, ...needed, ...holders, ...last.filter(counts).map(({ id }) => id)]);
 }
 
 /** Marks a plan's pieces as copied, so that a dry run does not count them again for the next snapshot. */

@@ -10,7 +10,7 @@ import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
  * next backup expect the newest snapshots to list every stream of their shards.
  */
 export async function publishEarlier(run: Run, snapshot: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
-  const own = new Set(snapshot.streams.map(keyOf));
+  const own = new Set([...snapshot.streams, ...(snapshot.expired ?? [])].map(keyOf));
   const others = [...run.known.values()].filter(
     (one) => !own.has(keyOf(one)) && isInShard(one, snapshot.shard) && one.takenAt <= snapshot.finished,
   );
