@@ -8,6 +8,7 @@ import type { KnownSite } from "./known-site.ts";
 import { LogReader } from "./log/log-reader.ts";
 import { compress } from "./packs/compress.ts";
 import type { KeyHolder, KeyPair, RepositoryKeys, Unlock } from "./packs/keys.ts";
+import { groupPacks } from "./packs/pack-objects.ts";
 import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
@@ -20,6 +21,7 @@ import { decodeRecord, type StreamRecord } from "./snapshots/stream-record.ts";
 import { Timeline } from "./snapshots/timeline.ts";
 import { addOnlyStore } from "./store/add-only-store.ts";
 import { claimPlace, refuseUsedPlace } from "./store/claim-place.ts";
+import { tryDelete } from "./store/deletions.ts";
 import { readLifecycle } from "./store/lifecycle.ts";
 import { listOwn } from "./store/object-names.ts";
 import { isSetAside } from "./store/set-aside.ts";
@@ -166,10 +168,15 @@ export class Repository implements Catalogue {
     return newest ? this.timeline.newest(atLeast) : this.timeline.list();
   }
 
-  async readSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {
+  async readSnapshot(name: SnapshotName): Promise<Snapshot> {
+    const snapshot = await this.readWholeSnapshot(name);
+    return this.timeline.expiry.backups.removeFrom(snapshot);
+  }
+
+  /** Like `readSnapshot`, but with the entries that have expired. Their packs may be gone. */
+  async readWholeSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {
     try {
-      const stored = decodeSnapshot(id, await this.readNote(name));
-      return this.timeline.expiry.backups.removeFrom(this.timeline.corrections.snapshot(stored));
+      return this.timeline.corrections.snapshot(decodeSnapshot(id, await this.readNote(name)));
     } catch (error) {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
@@ -207,15 +214,23 @@ export class Repository implements Catalogue {
     return object.finish();
   }
 
+  /** Whether the site has the marker by now. */
+  async hasPerStreamRetention(): Promise<boolean> {
+    return this.timeline.expiry.isPerStream || (await this.store.list(perStreamMarker)).length > 0;
+  }
+
   async enablePerStreamRetention(): Promise<void> {
-    if ((await this.store.list(perStreamMarker)).length > 0) return;
+    if (await this.hasPerStreamRetention()) {
+      // An intact marker is not JSON. Earlier releases would skip a damaged one.
+      const failure: unknown = await this.readNote(perStreamMarker).catch((error: unknown) => error);
+      if (!isRelightError(failure, "REPOSITORY_DAMAGED") || !(await tryDelete(this.deleting, perStreamMarker))) return;
+    }
     const marker = await this.#seal(perStreamMarker, perStreamMarkerText);
     await this.store.put(perStreamMarker, marker).catch(ignoring("OBJECT_EXISTS"));
   }
 
   async packs(): Promise<readonly PackObject[]> {
-    const found = await listOwn(this.store, packPrefix);
-    return found.map((object) => ({ ...object, id: object.name.slice(packPrefix.length) }));
+    return groupPacks(await listOwn(this.store, packPrefix));
   }
 
   /** Makes a run visible, and returns the object's name. All packs of the snapshot must already be durable. */

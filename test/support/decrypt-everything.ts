@@ -29,6 +29,10 @@ export async function objectsWith(store: Objects, identity: string, text: string
   const found: string[] = [];
   for (const name of names.filter((one) => !one.startsWith("keys/"))) {
     const bytes = Buffer.from(await store.get(name));
+    if (name.startsWith("packs/trimmed-")) {
+      if ((await piecesOfGeneration(name, bytes, keys)).some((piece) => piece.includes(text))) found.push(name);
+      continue;
+    }
     const index = name.startsWith("logs/") ? bytes.length - 4 - bytes.readUInt32LE(bytes.length - 4) : undefined;
     const parts = index === undefined ? [bytes] : [bytes.subarray(0, index), bytes.subarray(index, -4)];
     const pieces = (await Promise.all(parts.map((part) => piecesOf(name, part, keys)))).flat();
@@ -37,13 +41,36 @@ export async function objectsWith(store: Objects, identity: string, text: string
   return found;
 }
 
-async function piecesOf(name: string, bytes: Buffer, keys: Decrypter): Promise<readonly Buffer[]> {
+/** Puts the ranges of a trimmed pack back at their offsets: see docs/design/retention.md. */
+function piecesOfGeneration(name: string, bytes: Buffer, keys: Decrypter): Promise<readonly Buffer[]> {
+  const count = bytes.readUInt32LE(8);
+  const parts: Buffer[] = [];
+  const gaps = new Map<number, number>();
+  let [end, storedAt] = [0, 16 + 8 * count];
+  for (let index = 0; index < count; index++) {
+    const [offset, length] = [bytes.readUInt32LE(12 + 8 * index), bytes.readUInt32LE(16 + 8 * index)];
+    parts.push(Buffer.alloc(offset - end), bytes.subarray(storedAt, storedAt + length));
+    gaps.set(end, offset);
+    [end, storedAt] = [offset + length, storedAt + length];
+  }
+  assert.equal(storedAt + 4, bytes.length, name);
+  return piecesOf(`packs/${name.split("-")[1]}`, Buffer.concat(parts), keys, gaps);
+}
+
+/** `gaps`: for each offset at which pieces are left out, where the next one begins. */
+async function piecesOf(
+  name: string,
+  bytes: Buffer,
+  keys: Decrypter,
+  gaps: ReadonlyMap<number, number> = new Map(),
+): Promise<readonly Buffer[]> {
   const magic = bytes.toString("latin1", 0, 8);
   assert.match(magic, /^RELIGHT[12]$/, name);
   const keyEnd = 10 + bytes.readUInt16LE(8);
   const key = await keys.decrypt(bytes.subarray(10, keyEnd));
   const pieces: Buffer[] = [];
   for (let at = keyEnd + (magic === "RELIGHT2" ? 4 : 0); at < bytes.length; ) {
+    at = gaps.get(at) ?? at;
     const nonce = Buffer.alloc(12);
     nonce.writeBigUInt64BE(BigInt(at), 4);
     // GCM encrypts like CTR from the counter 2 on, so a piece can be read before its end is known.

@@ -85,6 +85,13 @@ export class ErasureStory implements AsyncDisposable {
     for (let step = 0; step < 2; step++) await pruneRepository(repository, { graceMs: 0 });
   }
 
+  /** Removes all but the newest backup of some streams, and frees the space. */
+  async forgetOlderOf(streams: readonly string[], repository = this.repository): Promise<void> {
+    const only = (await repository.snapshots()).slice(0, -1).map(({ id }) => id);
+    await forgetSnapshots(repository, { only, streams });
+    for (let step = 0; step < 2; step++) await pruneRepository(repository, { graceMs: 0 });
+  }
+
   async holds(text: string, repository = this.repository): Promise<boolean> {
     return (await objectsWith(repository.store, this.#key.identity, text)).length > 0;
   }

@@ -6,7 +6,7 @@ import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entri
 import { auditText, summarizeEvents } from "../../repository/snapshots/loss-record.ts";
 import { mayHaveCaused } from "../../repository/snapshots/record-losses.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { type EarlierStream, packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { type EarlierStream, packsToPin, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import {
@@ -174,19 +174,17 @@ async function keepState(context: StoreContext, { entry }: StateBefore, last: La
   const { followed, ...place } = entry.record;
   const base = { ...entry, record: place, takenAt: followed?.since ?? entry.takenAt };
   const baseRecord = await repository.readRecord(place);
-  const kept = keptState(base, baseRecord);
-  const usable = await run.findUsable(new Set([place.pack, ...kept.packs]));
-  if (![place.pack, ...kept.packs].every((pack) => usable.has(pack))) return keptState(last.entry, last.record);
+  const kept = keptState(base, baseRecord, last);
+  if (!(await run.canReuse({ ...base, packs: kept.packs }))) return keptState(last.entry, last.record, last);
   if (!followed || !repository.readsMessages) return kept;
   const state = { entry, base: { ...base, lastSequence: baseRecord.through }, isGone: false };
   const stored = await storeFollowedState(context, state).catch(unlessUnreadable);
-  return stored ? keptState(stored, await repository.readRecord(stored.record)) : kept;
+  return stored ? keptState(stored, await repository.readRecord(stored.record), last) : kept;
 }
 
-const keptState = (entry: StreamEntry, record: StreamRecord): KeptState => ({
+const keptState = (entry: StreamEntry, record: StreamRecord, last: LastBackup): KeptState => ({
   record: entry.record,
-  // Earlier losses name their own packs.
-  packs: packsOfRecord({ ...record, before: [] }),
+  packs: packsToPin(record, last.record),
   takenAt: record.takenAt,
   backupAt: entry.takenAt,
 });

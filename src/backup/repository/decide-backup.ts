@@ -68,6 +68,8 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
   });
   // After a rollback or a restore, the sequences in a carried state may belong to other messages.
   const keepsHistory = continued !== undefined && restores.length === 0;
+  const pinned = withoutExpired(withPinned(pinnedBackups(look, reading), purge?.pinned), losses, expired);
+  const dropsPins = look.hasSpentPins && openLosses.length === 0 && !history?.pinned;
   const record: StreamRecord = {
     account,
     stream,
@@ -86,7 +88,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     marks,
     segments: merged.segments,
     pages: last?.record.pages,
-    before: withoutExpired(withPinned(pinnedBackups(look, reading), purge?.pinned), losses, expired),
+    before: dropsPins ? [] : pinned,
     keyLevel: keys.level,
     lowered: continued && limitsLowered(continued, info.config, takenAt),
     former: former.length > 0 ? former : undefined,

@@ -22,6 +22,8 @@ export interface FirstLook extends ComparedStream, Omit<Positions, "readAt"> {
   readonly checked: CheckedBackup | undefined;
   /** The times of the backups whose losses `max_age` has ended. */
   readonly expired: ReadonlySet<string>;
+  /** The new record drops the pinned backups, unless it pins another one. Only with retention per stream. */
+  readonly hasSpentPins?: boolean | undefined;
   /** The restores since the last backup. */
   readonly restores: readonly RestoreRecord[];
 }
@@ -53,7 +55,8 @@ export function unchangedEntry(
     record.former?.some(({ name, cause }) => name === consumer && cause === "ahead");
   const hasExpiredLoss = before.beforeLosses?.some((time) => expired.has(time));
   const wasRestored = restores.length > 0;
-  if (!needsNoRepair || !ahead.every(isKnownAhead) || hasExpiredLoss || wasRestored) return undefined;
+  if (!needsNoRepair || !ahead.every(isKnownAhead) || hasExpiredLoss || look.hasSpentPins || wasRestored)
+    return undefined;
   return { ...before, takenAt: started, vanishedAt: null, compared: checked.compared, isSafety };
 }
 

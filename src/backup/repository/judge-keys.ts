@@ -1,7 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
-import { type EarlierStream, type KeyLevel, packsOfRecord } from "../../repository/snapshots/stream-record.ts";
+import { type EarlierStream, type KeyLevel, packsToPin } from "../../repository/snapshots/stream-record.ts";
 import { throwIfCancelled } from "../../system/context.ts";
 import { groupDigits } from "../../text/text.ts";
 import { countKeys, hasKeys } from "../loss/count-keys.ts";
@@ -83,9 +83,7 @@ async function keptBackup(
 ): Promise<KeptBackup | undefined> {
   const record = await repository.readRecord(backup.record).catch(unlessUnreadable);
   if (!record || !run || last.record.before.some(({ takenAt }) => takenAt >= record.takenAt)) return undefined;
-  const packs = packsOfRecord({ ...record, before: [] });
-  const needed = new Set([backup.record.pack, ...packs]);
-  const usable = await run.findUsable(needed);
-  if (![...needed].every((pack) => usable.has(pack))) return undefined;
+  const packs = packsToPin(record, last.record);
+  if (!(await run.canReuse({ ...last.entry, record: backup.record, packs }))) return undefined;
   return { record: backup.record, packs, takenAt: record.takenAt, lastSeenAt: backup.takenAt };
 }

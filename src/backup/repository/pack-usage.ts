@@ -27,6 +27,7 @@ export class PackUsage {
 
   /** The sparse ones among the packs of these segments. */
   async sparsePacks(segments: readonly Segment[]): Promise<ReadonlySet<string>> {
+    if (this.#run.hasPerStreamRetention) return new Set();
     const candidates = [...addBytes(new Map(), segments)].filter(([pack, bytes]) => this.#isSparse(pack, bytes));
     if (candidates.length === 0) return new Set();
     this.#used ??= this.#readUsed();

@@ -1,4 +1,5 @@
-import { packPrefix } from "../../repository/packs/pack-writer.ts";
+import { lookUpPacks } from "../../repository/packs/pack-objects.ts";
+import { isTrimmed, packIdOf } from "../../repository/packs/trimmed-pack.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf, latestEntries, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
@@ -61,14 +62,14 @@ export async function planRepack(
   await run.flush();
   const headBytes = await repository.packHeadBytes();
   const mayHoldDeleted = ({ object, liveBytes, streams }: PackUse): boolean =>
-    streams.size > 0 && headBytes + liveBytes < object.bytes;
+    streams.size > 0 && (run.hasPerStreamRetention || headBytes + liveBytes < object.bytes);
   const unread: StreamEntry[] = [];
   await eachUser(context, entries, due, (entry, record) => {
     if (record === undefined) return void unread.push(entry);
     if (turn.withinMs === 0 && record.before.length > 0) kept.push(entry);
-    addUses(due, record, entry);
+    addUses(due, run.hasPerStreamRetention ? withDeletedMessages(record) : record, entry);
   });
-  if ([...due.values()].some(mayHoldDeleted)) {
+  if (!run.hasPerStreamRetention && [...due.values()].some(mayHoldDeleted)) {
     // After the number of shards was changed, packs also have the streams of other shards.
     const own = new Set([...entries.map(keyOf), ...(run.shard ? run.known.keys() : [])]);
     const others = [...(await latestEntries(repository)).values()].filter((one) => !own.has(keyOf(one)));
@@ -104,10 +105,11 @@ async function duePacks(
     context,
     named.filter((pack) => turn.asked?.has(pack) || hasTurn(pack, turn)),
   );
-  const uses = objects.map((object): [string, PackUse] => {
-    return [object.name.slice(packPrefix.length), { object, liveBytes: 0, streams: new Map() }];
-  });
-  return new Map(uses.filter(([pack, { object }]) => turn.asked?.has(pack) || isOldEnough(object, turn)));
+  // A generation has the time of its trimming, and its messages may be much older.
+  const due = objects.filter(
+    (object) => turn.asked?.has(packIdOf(object.name)) || isTrimmed(object) || isOldEnough(object, turn),
+  );
+  return new Map(due.map((object) => [packIdOf(object.name), { object, liveBytes: 0, streams: new Map() }]));
 }
 
 /** The last backup of a vanished stream stays as it is, because `forget` keeps the snapshot that first had it. */
@@ -120,11 +122,11 @@ async function objectsOf(
 ): Promise<readonly StoredObject[]> {
   const { store } = repository;
   const found = packs.flatMap((pack) => run.packs.get(pack) ?? []);
-  const open = new Set(packs.flatMap((pack) => (run.packs.get(pack) ? [] : packPrefix + pack)).sort());
+  const open = new Set(packs.flatMap((pack) => (run.packs.get(pack) ? [] : pack)).sort());
   while (open.size > 0) {
     if (store.lookUp === undefined || open.size > mostLookedUp)
-      return [...found, ...(await repository.packs()).filter(({ name }) => open.has(name))];
-    for (const [name, object] of await store.lookUp([...open])) if (open.delete(name) && object) found.push(object);
+      return [...found, ...(await repository.packs()).filter(({ id }) => open.has(id))];
+    for (const [id, object] of await lookUpPacks(store, [...open])) if (open.delete(id) && object) found.push(object);
   }
   return found;
 }
@@ -142,6 +144,12 @@ async function eachUser(
     take(entry, await repository.readRecord(entry.record).catch(unlessUnreadable));
   });
 }
+
+/** Where prunes trim packs, they drop the pieces that nothing names. Only a segment with deleted messages has to move. */
+const withDeletedMessages = (record: StreamRecord): StreamRecord => ({
+  ...record,
+  segments: record.segments.filter((segment) => countIn(segment, record.live) < segment.messages),
+});
 
 /** `entry`: set if the run can move the stream. */
 function addUses(packs: ReadonlyMap<string, PackUse>, { segments, live }: StreamRecord, entry?: StreamEntry): void {

@@ -31,6 +31,7 @@ import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import { checkPositions, fitsStream, type Positions, readPositions } from "./read-positions.ts";
 import { resumeAfter, resumeAnew } from "./resume-stream.ts";
+import { hasSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
 
@@ -102,7 +103,15 @@ async function lookAt(
       ? { kind: "diverged", reason: loss.diverged }
       : last && (await checkBackup(context, last, { info, isInDoubt }));
   const expired = expiredHistories(context, info);
-  return { ...current, isInDoubt, checked, expired, restores: before ? restores.since(before) : [] };
+  const arePinsSpent = last && context.run.hasPerStreamRetention && hasSpentPins(last, context.started);
+  return {
+    ...current,
+    isInDoubt,
+    checked,
+    expired,
+    hasSpentPins: arePinsSpent,
+    restores: before ? restores.since(before) : [],
+  };
 }
 
 /**

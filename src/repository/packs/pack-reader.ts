@@ -3,6 +3,7 @@ import { freeMemory } from "../../system/free-memory.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Store } from "../store/store.ts";
 import type { KeyPair } from "./keys.ts";
+import { PackObjects } from "./pack-objects.ts";
 import { objectOf, type PiecePlace } from "./pack-writer.ts";
 import { ObjectReader } from "./sealed-object.ts";
 
@@ -51,7 +52,7 @@ interface ReadRun<Place> {
 
 /** Reads pieces from packs, and chooses between range reads and whole packs. */
 export class PackReader {
-  readonly #store: Store;
+  readonly #objects: PackObjects;
   readonly #keys: () => readonly KeyPair[];
   readonly #known = new Map<string, KnownPack>();
   /** The cache of whole packs. `bytes` is 0 until the pack has arrived. */
@@ -61,7 +62,7 @@ export class PackReader {
   >();
 
   constructor(store: Store, keys: () => readonly KeyPair[]) {
-    this.#store = store;
+    this.#objects = new PackObjects(store);
     this.#keys = keys;
   }
 
@@ -130,7 +131,7 @@ export class PackReader {
   }
 
   #part(pack: string, offset: number, length: number): Promise<Uint8Array> {
-    return this.#store.get(objectOf(pack), { offset, length });
+    return this.#objects.get(pack, { offset, length });
   }
 
   #know(pack: string): KnownPack {
@@ -149,7 +150,7 @@ export class PackReader {
   #content(pack: string): Promise<Uint8Array> {
     if ((this.#contents.get(pack)?.until ?? 0) < systemClock.monotonic()) this.#contents.delete(pack);
     return keep(this.#contents, pack, Number.POSITIVE_INFINITY, () => {
-      const kept = { content: this.#store.get(objectOf(pack)), until: systemClock.monotonic() + keptMs, bytes: 0 };
+      const kept = { content: this.#objects.get(pack), until: systemClock.monotonic() + keptMs, bytes: 0 };
       kept.content.then(
         ({ length }) => {
           kept.bytes = length;

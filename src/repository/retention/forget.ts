@@ -40,9 +40,10 @@ export async function forgetBackups(
   checkPolicy(policy);
   if (!dryRun) await removeTruncatedObjects(catalogue);
   const wanted = await decide(catalogue, policy);
-  const changesFormat = needsPerStreamFormat(wanted, policy) && !catalogue.timeline?.expiry.isPerStream;
+  const needsMarker = needsPerStreamFormat(wanted, policy);
+  const changesFormat = needsMarker && !catalogue.timeline?.expiry.isPerStream;
   if (dryRun) return { ...wanted.plan, changesFormat };
-  if (changesFormat) await catalogue.enablePerStreamRetention();
+  if (needsMarker) await catalogue.enablePerStreamRetention();
   const keptLog = (await Array.fromAsync(wanted.state.expiredLog, (own) => deleteInTurn(catalogue, own))).flat();
   // What is left of the log still builds on its snapshots.
   const possible = keptLog.length === 0 ? wanted : await decide(catalogue, withWholeLog(policy));

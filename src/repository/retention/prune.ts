@@ -1,5 +1,6 @@
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import type { Repository } from "../repository.ts";
 import { endNote } from "../runs/end-note.ts";
 import { duePacks, type PruneNote, pendingPacks, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
@@ -11,6 +12,8 @@ import { tryDelete } from "../store/deletions.ts";
 import { heldSnapshots } from "./holds.ts";
 import { findLasting } from "./lasting-objects.ts";
 import { deleteLeftovers } from "./leftovers.ts";
+import { trimPacks } from "./trim-packs.ts";
+import { type PackCount, sumOf, sumOfTrims, type TrimResult } from "./trim-result.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 export interface PruneOptions {
@@ -19,6 +22,8 @@ export interface PruneOptions {
    * an earlier prune. Default: a day.
    */
   readonly graceMs?: number | undefined;
+  /** With retention per stream: a prune starts no further rewrite of a pack once it has written this much. Default: 1 GiB. */
+  readonly maxRewriteBytes?: number | undefined;
   readonly dryRun?: boolean | undefined;
   readonly onProgress?: PruneListener | undefined;
 }
@@ -34,6 +39,8 @@ export interface PruneResult {
   readonly locked: { readonly packs: number; readonly bytes: number };
   /** Packs that nothing needs, and that a prune after `graceMs` deletes. */
   readonly noted: { readonly packs: number; readonly bytes: number };
+  /** Set if the site has retention per stream. `kept` includes the parts that are not freed yet. */
+  readonly trimmed?: TrimResult | undefined;
   /** How many needed objects had their lock renewed, if the store locks objects. */
   readonly renewedLocks: number;
   /** LOCKS_NOT_RENEWED, if needed objects may be left without a new lock. */
@@ -46,6 +53,7 @@ export interface PruneResult {
 const atOnce = 8;
 
 const defaultGraceMs = 24 * 3_600_000;
+export const defaultMaxRewriteBytes = 2 ** 30;
 
 /**
  * Deletes unreferenced packs in two steps, because a running backup may still need them. The first prune records them
@@ -55,7 +63,7 @@ const defaultGraceMs = 24 * 3_600_000;
  */
 export async function pruneRepository(
   { withSetAside: repository }: Catalogue,
-  { graceMs: givenMs, dryRun = false, onProgress }: PruneOptions = {},
+  { graceMs: givenMs, maxRewriteBytes = defaultMaxRewriteBytes, dryRun = false, onProgress }: PruneOptions = {},
 ): Promise<PruneResult> {
   const graceMs = givenMs ?? defaultGraceMs;
   if (!dryRun) await removeTruncatedObjects(repository);
@@ -69,15 +77,26 @@ export async function pruneRepository(
   const { needed, spare, ending, siteRecords } = await splitPacks(repository, now, onProgress, unwanted);
   const due = spare.filter(({ id }) => isDue.has(id));
   const noted = spare.filter(({ id }) => !isDue.has(id));
-  const result = { kept: total(needed), noted: total(noted) };
-  if (dryRun) return { ...result, deleted: total(due), locked: total([]), renewedLocks: 0 };
+  const trim = async (): Promise<
+    Pick<PruneResult, "kept" | "trimmed"> & { readonly superseded: readonly string[] }
+  > => {
+    if (!hasTrimmedPacks(repository)) return { kept: total(needed), superseded: [] };
+    const { result: trimmed, superseded } = await trimPacks(repository, { now, graceMs, maxRewriteBytes, dryRun });
+    const ids = new Set(needed.map(({ id }) => id));
+    return { kept: total((await repository.packs()).filter(({ id }) => ids.has(id))), trimmed, superseded };
+  };
+  if (dryRun) {
+    const { superseded: _superseded, ...sizes } = await trim();
+    return { ...sizes, noted: total(noted), deleted: total(due), locked: total([]), renewedLocks: 0 };
+  }
 
   // Deleting comes first, because a full disk has no room for a note.
   let done = 0;
   const deleted: PackObject[] = [];
   const locked: PackObject[] = [];
   await inParallel(due, atOnce, async (pack) => {
-    ((await tryDelete(repository.deleting, pack.name)) ? deleted : locked).push(pack);
+    const areGone = await Array.fromAsync(namesOf(pack), (name) => tryDelete(repository.deleting, name));
+    (areGone.includes(false) ? locked : deleted).push(pack);
     onProgress?.("packs", ++done, due.length);
   });
   // A note from a clock that was ahead is written again, or its packs would stay until that time.
@@ -97,8 +116,9 @@ export async function pruneRepository(
   const spareRecords = await spareSiteRecords(repository, sites);
   for (const name of spareRecords)
     await tryDelete(repository.store, name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
-  const pruned = { ...result, deleted: total(deleted), locked: total(locked) };
-  const notLasting = [...unwanted, ...spareRecords, ...[...spare, ...ending].map(({ name }) => name)];
+  const { superseded, ...sizes } = await trim();
+  const pruned = { ...sizes, noted: total(noted), deleted: total(deleted), locked: total(locked) };
+  const notLasting = [...unwanted, ...spareRecords, ...superseded, ...[...spare, ...ending].flatMap(namesOf)];
   try {
     const locks = await repository.store.renewLocks?.(await findLasting(repository, notLasting), now);
     return { ...pruned, renewedLocks: locks?.renewed ?? 0, lockWarning: locks?.warning };
@@ -107,6 +127,11 @@ export async function pruneRepository(
     return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
   }
 }
+
+const hasTrimmedPacks = (catalogue: Catalogue): catalogue is Repository =>
+  catalogue.timeline?.expiry.isPerStream === true;
+
+const namesOf = (pack: PackObject): readonly string[] => (pack.objects ?? [pack]).map(({ name }) => name);
 
 /** The notes that are `graceMs` old, and have a longer grace that has not ended for all their packs. */
 async function notesDueEarly(repository: Catalogue, graceMs: number): Promise<readonly PruneNote[]> {
@@ -145,12 +170,17 @@ async function unwantedNames(repository: Catalogue): Promise<ReadonlySet<string>
 
 /** Prunes each site by itself, and adds the results up. Throws what {@link pruneRepository} throws. */
 export async function pruneSites(sites: readonly Catalogue[], options: PruneOptions): Promise<PruneResult> {
-  const results = await Array.fromAsync(sites, (site) => pruneRepository(site, options));
-  const sum = (key: "kept" | "deleted" | "locked" | "noted"): PruneResult["kept"] => ({
-    packs: results.reduce((all, one) => all + one[key].packs, 0),
-    bytes: results.reduce((all, one) => all + one[key].bytes, 0),
-  });
+  const results: PruneResult[] = [];
+  let maxRewriteBytes = options.maxRewriteBytes ?? defaultMaxRewriteBytes;
+  for (const site of sites) {
+    const result = await pruneRepository(site, { ...options, maxRewriteBytes });
+    maxRewriteBytes -= result.trimmed?.writtenBytes ?? 0;
+    results.push(result);
+  }
+  const sum = (key: "kept" | "deleted" | "locked" | "noted"): PackCount => sumOf(results.map((result) => result[key]));
+  const trims = results.flatMap(({ trimmed }) => trimmed ?? []);
   return {
+    ...(trims.length > 0 && { trimmed: sumOfTrims(trims) }),
     kept: sum("kept"),
     deleted: sum("deleted"),
     locked: sum("locked"),
@@ -182,8 +212,7 @@ export async function splitPacks(
   // The order matters: read the clock, then the notes of runs, then the snapshots that replace those notes.
   const pending = await pendingPacks(repository, now);
   const { wanted, others, siteRecords: named } = await readNeeds(repository, unwanted, onProgress);
-  // Some stores report only whole seconds.
-  const since = pending.since ? pending.since.getTime() - 1_000 : Number.POSITIVE_INFINITY;
+  const { since } = pending;
   const isWanted = ({ id, modified }: PackObject): boolean =>
     pending.packs.has(id) || wanted.has(id) || modified.getTime() >= since;
   const isNeeded = (pack: PackObject): boolean => isWanted(pack) || others.has(pack.id);

@@ -49,17 +49,19 @@ export const duePacks = (notes: readonly PruneNote[], now: Date): ReadonlySet<st
   new Set(notes.filter(({ due }) => due <= now).flatMap(({ packs }) => packs));
 
 /** Finds the packs that unfinished runs need: those they list, and all stored since the earliest run began. */
-export async function pendingPacks(
-  catalogue: Catalogue,
-  now: Date,
-): Promise<{ readonly packs: ReadonlySet<string>; readonly since: Date | undefined }> {
+export async function pendingPacks(catalogue: Catalogue, now: Date): Promise<PendingPacks> {
   const notes = await readNotes(catalogue, pendingPrefix, ({ modified }, note: PendingNote) => ({ ...note, modified }));
   const recent = notes.filter(({ modified }) => now.getTime() - modified.getTime() <= pendingMs);
-  const since = recent.flatMap((note) => note.since ?? []).sort()[0];
-  return {
-    packs: new Set(recent.flatMap(({ packs }) => packs)),
-    since: since === undefined ? undefined : new Date(since),
-  };
+  const [earliest] = recent.flatMap((note) => note.since ?? []).sort();
+  // Some stores report only whole seconds.
+  const since = earliest === undefined ? Number.POSITIVE_INFINITY : Date.parse(earliest) - 1_000;
+  return { packs: new Set(recent.flatMap(({ packs }) => packs)), since };
+}
+
+export interface PendingPacks {
+  readonly packs: ReadonlySet<string>;
+  /** Any pack from this time on may be a run's, in ms. Infinite if no run is active. */
+  readonly since: number;
 }
 
 interface PendingNote {

@@ -16,7 +16,7 @@ export const noProgress: RunProgress = { entries: [], parts: [] };
 
 export const countOf = ({ entries, parts }: RunProgress): number => entries.length + parts.length;
 
-export const packsOfStored = (one: Stored): readonly string[] =>
+export const packsOfStored = (one: Pick<StreamEntry, "record" | "packs"> | StreamRecord): readonly string[] =>
   "record" in one ? [...packsOf({ streams: [one] })] : packsOfRecord(one);
 
 export const packsOfProgress = ({ entries, parts }: RunProgress): ReadonlySet<string> =>

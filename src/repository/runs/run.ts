@@ -23,6 +23,7 @@ import {
   type RunProgress,
 } from "./run-progress.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
+import { findTrimmedAway, type StoredBackup } from "./trimmed-pieces.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
 
@@ -120,7 +121,9 @@ export class Run implements AsyncDisposable {
     const checkedFrom = randomBytes(4).toString("hex");
     const packs = await usablePacks(repository, left, { now: storeTime, from: checkedFrom, latest });
     const isUsable = (pack: string): boolean => packs.has(pack);
-    const { entries, parts } = inheritedProgress(found, committed, packs);
+    const stored = found.flatMap(({ entries, parts }) => [...entries, ...parts]);
+    const trimmedAway = await findTrimmedAway(repository, stored, shard);
+    const { entries, parts } = inheritedProgress(found, committed, { packs, trimmedAway });
     const known = new Map([...committed, ...entries.map((entry) => [keyOf(entry), entry] as const)]);
     const usable = [...known].filter(
       ([, entry]) => hasOpenLoss(entry) || [entry.record.pack, ...entry.packs].every(isUsable),
@@ -260,12 +263,26 @@ export class Run implements AsyncDisposable {
     return await usablePacks(this.#repository, packs, { now, from: this.#checkedFrom, shard: this.shard });
   }
 
+  /** Prunes then trim packs, so the run need not move a stream out of a pack because of other pieces in it. */
+  get hasPerStreamRetention(): boolean {
+    return this.#repository.timeline?.expiry.isPerStream ?? false;
+  }
+
+  /** Whether the snapshot may name an earlier backup, which retention may have removed. Throws the store's errors. */
+  async canReuse(backup: StoredBackup): Promise<boolean> {
+    const packs = packsOf({ streams: [backup] });
+    const usable = await this.findUsable(packs);
+    if (![...packs].every((pack) => usable.has(pack))) return false;
+    return (await findTrimmedAway(this.#repository, [backup], this.shard)).size === 0;
+  }
+
   async #checkPacks(snapshot: Snapshot): Promise<void> {
     const usable = await this.findUsable(packsOf(snapshot));
     const ofOthers = packsOf({ streams: snapshot.streams.filter((entry) => !hasOpenLoss(entry)) });
     const lost = [...packsOf(snapshot)].filter(
       (pack) => !usable.has(pack) && (!this.missing.has(pack) || ofOthers.has(pack)),
     );
+    lost.push(...(await findTrimmedAway(this.#repository, snapshot.streams, this.shard)));
     if (lost.length === 0) return;
     throw new RelightError("PACKS_PRUNED", `${lost.length} packs were pruned while the backup ran`, {
       context: { packs: lost },
@@ -277,9 +294,10 @@ export class Run implements AsyncDisposable {
 function inheritedProgress(
   found: readonly RunProgress[],
   committed: ReadonlyMap<string, StreamEntry>,
-  packs: UsablePacks,
+  { packs, trimmedAway }: { readonly packs: UsablePacks; readonly trimmedAway: ReadonlySet<string> },
 ): RunProgress {
-  const isReadable = (pack: string): boolean => packs.has(pack) && !isArchived(packs.get(pack));
+  const isReadable = (pack: string): boolean =>
+    packs.has(pack) && !isArchived(packs.get(pack)) && !trimmedAway.has(pack);
   const whole = found.map((progress) => progressWhere(progress, (one) => packsOfStored(one).every(isReadable)));
   return newestProgress(whole, [...committed.values()]);
 }

@@ -1,5 +1,5 @@
 import { inParallel } from "../../system/in-parallel.ts";
-import { packPrefix } from "../packs/pack-writer.ts";
+import { lookUpPacks } from "../packs/pack-objects.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { latestEntries } from "../snapshots/latest-entries.ts";
 import type { Shard } from "../snapshots/shard.ts";
@@ -65,8 +65,7 @@ async function lookUp(
   const open = new Set(packs);
   const ask = async (ids: readonly string[]): Promise<void> => {
     if (ids.length === 0) return;
-    for (const [name, object] of (await store.lookUp?.(ids.map((id) => packPrefix + id))) ?? []) {
-      const id = name.slice(packPrefix.length);
+    for (const [id, object] of await lookUpPacks(store, ids)) {
       open.delete(id);
       if (object) found.set(id, object);
     }

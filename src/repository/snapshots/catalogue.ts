@@ -1,16 +1,14 @@
+import type { PackObject } from "../packs/pack-objects.ts";
 import type { PackWriter } from "../packs/pack-writer.ts";
-import type { Store, StoredObject } from "../store/store.ts";
+import type { Store } from "../store/store.ts";
 import type { ExpiryReader } from "./expiry-notes.ts";
 import type { Shard } from "./shard.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { TimeCorrections } from "./time-corrections.ts";
 
-export type PieceWriter = Pick<PackWriter, "add" | "finish" | "storedBytes"> & Partial<Pick<PackWriter, "isLean">>;
+export type { PackObject };
 
-export interface PackObject extends StoredObject {
-  /** Its name without "packs/". */
-  readonly id: string;
-}
+export type PieceWriter = Pick<PackWriter, "add" | "finish" | "storedBytes"> & Partial<Pick<PackWriter, "isLean">>;
 
 export interface SnapshotName {
   readonly id: string;

@@ -235,8 +235,11 @@ export function snapshotId(time: Date, suffix = randomPart()): string {
 }
 
 /** All packs that a snapshot needs. */
-export const packsOf = ({ streams }: Pick<Snapshot, "streams">): ReadonlySet<string> =>
-  new Set(streams.flatMap(({ record, packs }) => [record.pack, ...packs]));
+export const packsOf = ({
+  streams,
+}: {
+  readonly streams: readonly Pick<StreamEntry, "record" | "packs">[];
+}): ReadonlySet<string> => new Set(streams.flatMap(({ record, packs }) => [record.pack, ...packs]));
 
 /** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */
 export function timeOf(id: string): Date | undefined {

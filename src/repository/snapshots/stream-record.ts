@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
-import type { PiecePlace } from "../packs/pack-writer.ts";
+import { type PiecePlace, placeOf } from "../packs/pack-writer.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -307,3 +307,12 @@ export const packsOfRecord = ({ segments, pages = [], before }: StreamRecord): r
     ...before.flatMap(({ record, packs }) => [record.pack, ...packs]),
   ]),
 ];
+
+/** The packs to name when a stream pins an earlier record. The pins that `last` still has name their own. */
+export function packsToPin(earlier: StreamRecord, last: Pick<StreamRecord, "before">): readonly string[] {
+  const stillPinned = new Set(last.before.map(({ record }) => placeOf(record)));
+  return packsOfRecord({
+    ...earlier,
+    before: earlier.before.filter(({ record }) => !stillPinned.has(placeOf(record))),
+  });
+}

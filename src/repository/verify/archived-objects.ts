@@ -2,6 +2,7 @@ import { ignoring } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { packPrefix } from "../packs/pack-writer.ts";
+import { packIdOf } from "../packs/trimmed-pack.ts";
 import { listOwn } from "../store/object-names.ts";
 import { withinSite } from "../store/site-folder.ts";
 import type { ArchiveState, Store, StoredObject } from "../store/store.ts";
@@ -61,7 +62,7 @@ export async function thawObjects(
   { days, packs, dryRun, signal, onProgress }: ThawOptions,
 ): Promise<ThawResult> {
   const isWanted = ({ name }: StoredObject): boolean =>
-    !packs || !withinSite(name).startsWith(packPrefix) || packs.has(withinSite(name).slice(packPrefix.length));
+    !packs || !withinSite(name).startsWith(packPrefix) || packs.has(packIdOf(withinSite(name)));
   const states = await archiveStates(store, (await listOriginals(store, "")).filter(isWanted), signal);
   const inState = (wanted: ArchiveState): readonly StoredObject[] =>
     [...states.keys()].filter((one) => states.get(one) === wanted);

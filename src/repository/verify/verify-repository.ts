@@ -4,7 +4,9 @@ import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { groupDigits, timeText } from "../../text/text.ts";
 import { logChecks } from "../log/verify-log.ts";
+import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix, placeOf } from "../packs/pack-writer.ts";
+import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
@@ -57,6 +59,7 @@ export async function verifyRepository(
     ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
     ...[
       ...(await listOwn(repository.store, correctionPrefix)),
+      ...repository.timeline.expiry.notes.map((name) => ({ name })),
       ...(await listOwn(repository.store, siteListPrefix)),
     ].map(({ name }) => [name, () => repository.readNote(name)] as const),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
@@ -71,14 +74,13 @@ export async function verifyRepository(
   if (isFirst) await verifySiteRecords(repository, siteRecords, (object, error) => report(toFinding(error, object)));
   // Only stores with versions or tiers have anything to say about the other objects.
   const objects = await listOriginals(repository.store, repository.store.history ? "" : packPrefix);
-  const there = new Map(
-    objects.flatMap((one) => (one.name.startsWith(packPrefix) ? [[one.name.slice(packPrefix.length), one]] : [])),
-  );
+  const packs = groupPacks(objects.filter(({ name }) => name.startsWith(packPrefix)));
+  const there = new Map(packs.map((pack) => [pack.id, pack]));
   const needed = [...segments.keys()].flatMap((pack) => there.get(pack) ?? []);
   const archived = new Set<string>();
   for (const [{ name, archiveTier }, state] of await archiveStates(repository.store, needed, signal)) {
     if (state === "readable") continue;
-    archived.add(name);
+    archived.add(packPrefix + packIdOf(name));
     report(toFinding(objectArchived(repository.store, name, archiveTier?.name ?? ""), name));
   }
   const reader = new SegmentReader();
@@ -96,15 +98,13 @@ export async function verifyRepository(
   for (const [pack, inPack] of segments) {
     signal?.throwIfAborted();
     const object = `packs/${pack}`;
-    const end = [...inPack.values()].reduce((most, { offset, length }) => Math.max(most, offset + length), 0);
-    const bytes = there.get(pack)?.bytes;
+    const absence =
+      archived.has(object) && there.get(pack)?.objects
+        ? undefined
+        : await findAbsence(repository, there.get(pack), inPack.values());
     const unchecked = readsMessages ? undefined : suspects?.get(object);
-    if (bytes === undefined || bytes < end) {
-      const text =
-        bytes === undefined
-          ? "it is missing"
-          : `it has ${groupDigits(bytes)} bytes, and should have ${groupDigits(end)}`;
-      found.set(object, { code: "OBJECT_MISSING", object, text });
+    if (absence !== undefined) {
+      found.set(object, { code: "OBJECT_MISSING", object, text: absence });
     } else if (unchecked?.offsets) {
       report(unchecked);
     } else if (chosen.has(pack) && !archived.has(object)) {
@@ -143,6 +143,32 @@ export async function verifyRepository(
     messages,
     ...(await sortFindings(repository, [...found.values()])),
   };
+}
+
+/** Says why a pack cannot have these segments. Undefined if it can. */
+async function findAbsence(
+  { store }: Repository,
+  pack: PackObject | undefined,
+  segments: Iterable<Segment>,
+): Promise<string | undefined> {
+  if (pack === undefined) return "it is missing";
+  const [oldest = pack] = pack.objects ?? [];
+  if (!isTrimmed(oldest)) {
+    const end = [...segments].reduce((most, { offset, length }) => Math.max(most, offset + length), 0);
+    return oldest.bytes < end
+      ? `it has ${groupDigits(oldest.bytes)} bytes, and should have ${groupDigits(end)}`
+      : undefined;
+  }
+  try {
+    const available = await readAvailableBytes(store, pack);
+    const lacksSegment = [...segments].some((segment) => packBytesOf(segment).difference(available).count > 0);
+    return lacksSegment ? `${oldest.name} lacks a segment that a backup needs` : undefined;
+  } catch (error) {
+    if (isRelightError(error, "REPOSITORY_DAMAGED")) return error.message;
+    // A prune has replaced the generation since the listing.
+    if (!isRelightError(error, "OBJECT_MISSING")) throw error;
+    return undefined;
+  }
 }
 
 function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {

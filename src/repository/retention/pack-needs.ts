@@ -1,0 +1,49 @@
+import { inParallel } from "../../system/in-parallel.ts";
+import type { PackObject } from "../packs/pack-objects.ts";
+import { type PackBytes, packBytesOf } from "../packs/trimmed-pack.ts";
+import type { Repository } from "../repository.ts";
+import { pendingPacks } from "../runs/prune-notes.ts";
+import { isArchived } from "../runs/usable-packs.ts";
+import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
+import { NeededPieces } from "../snapshots/needed-pieces.ts";
+import { packsOf } from "../snapshots/snapshot.ts";
+
+/** A pack, and the bytes of it that the backups need, including its header. */
+export interface PackNeed {
+  readonly pack: PackObject;
+  readonly needed: PackBytes;
+}
+
+const concurrency = 8;
+
+/**
+ * Finds what the backups need of each pack that may be trimmed. It leaves out the packs of pending runs, archived packs,
+ * and those of a backup that cannot be read. Throws the store's errors, and REPOSITORY_DAMAGED for a snapshot.
+ */
+export function readPackNeeds(repository: Repository, now: Date): Promise<readonly PackNeed[]> {
+  return retryIfForgotten(async () => {
+    // The order matters: generations, then the notes of runs, then the snapshots that replace those notes.
+    const packs = await repository.packs();
+    const earlier = await repository.snapshots();
+    const expired = repository.timeline.expiry.backups;
+    const pending = await pendingPacks(repository, now);
+    // A run whose note came too late for this prune checks only the pieces that the last backups lack. So a backup that a
+    // concurrent `forget` removes from here on must still count: a deleted snapshot makes this start again.
+    const names = new Map([...earlier, ...(await repository.snapshots())].map((name) => [name.id, name]));
+    const pieces = new NeededPieces((place) => repository.readPiece(place));
+    const untouchable = new Set(pending.packs);
+    for (const name of names.values()) {
+      const { streams } = expired.removeFrom(await repository.readWholeSnapshot(name));
+      await inParallel(streams, concurrency, async (entry) => {
+        if (await pieces.addBackup(entry.record)) return;
+        for (const pack of packsOf({ streams: [entry] })) untouchable.add(pack);
+      });
+    }
+    const header = packBytesOf({ offset: 0, length: await repository.packHeadBytes() });
+    const used = new Set(pieces.packs);
+    return packs
+      .filter((pack) => used.has(pack.id) && !untouchable.has(pack.id) && !isArchived(pack))
+      .filter((pack) => pack.objects !== undefined || +pack.modified < pending.since)
+      .map((pack) => ({ pack, needed: header.union(pieces.bytesIn(pack.id)) }));
+  });
+}

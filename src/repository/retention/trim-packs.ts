@@ -1,0 +1,147 @@
+import { isRelightError } from "../../errors.ts";
+import { type PackObject, PackObjects, readAvailableBytes, readTable } from "../packs/pack-objects.ts";
+import {
+  encodeTrimmedPack,
+  hasValidChecksum,
+  isTrimmed,
+  nextGenerationName,
+  type PackBytes,
+  trimmedSize,
+} from "../packs/trimmed-pack.ts";
+import type { Repository } from "../repository.ts";
+import { isOutOfReach } from "../snapshots/latest-entries.ts";
+import { tryDelete } from "../store/deletions.ts";
+import type { StoredObject } from "../store/store.ts";
+import { type PackNeed, readPackNeeds } from "./pack-needs.ts";
+import type { TrimResult } from "./trim-result.ts";
+
+export interface TrimOptions {
+  /** By the store's clock. */
+  readonly now: Date;
+  readonly graceMs: number;
+  readonly maxRewriteBytes: number;
+  readonly dryRun: boolean;
+}
+
+/** Locks end by age, so after this many refusals in a row the younger objects are locked too. */
+const maxRefusals = 8;
+
+/**
+ * Frees the pieces that no backup needs in packs that are still needed. See "Trimmed packs" in docs/design/retention.md.
+ * `superseded`: the names of objects that a generation replaces. Throws the store's errors.
+ */
+export async function trimPacks(
+  repository: Repository,
+  options: TrimOptions,
+): Promise<{ readonly result: TrimResult; readonly superseded: readonly string[] }> {
+  const trimmer = new Trimmer(repository, options);
+  const needs = await readPackNeeds(repository, options.now);
+  // Deleting comes first, because a full disk has no room for a generation.
+  const oldestFirst = needs.toSorted((a, b) => +newestOf(a.pack).modified - +newestOf(b.pack).modified);
+  const candidates = (await Array.fromAsync(oldestFirst, (need) => trimmer.dropOldObjects(need))).flat();
+  for (const need of candidates.sort((a, b) => unusedShare(b) - unusedShare(a))) await trimmer.rewrite(need);
+  return { result: trimmer.result, superseded: trimmer.superseded };
+}
+
+const newestOf = (pack: PackObject): StoredObject => pack.objects?.at(-1) ?? pack;
+
+/** A generation's own table counts as used. */
+function unusedBytes({ pack, needed }: PackNeed): number {
+  const [oldest = pack] = pack.objects ?? [];
+  return oldest.bytes - (isTrimmed(oldest) ? trimmedSize(needed) : needed.count);
+}
+
+const unusedShare = (need: PackNeed): number => unusedBytes(need) / need.pack.bytes;
+
+const covers = (kept: PackBytes | undefined, needed: PackBytes): boolean =>
+  kept !== undefined && needed.difference(kept).count === 0;
+
+function unlessOutOfReach(error: unknown): undefined {
+  if (!isOutOfReach(error)) throw error;
+  return undefined;
+}
+
+class Trimmer {
+  readonly #repository: Repository;
+  readonly #options: TrimOptions;
+  readonly #objects: PackObjects;
+  #refusals = 0;
+  #isDiskFull = false;
+  readonly superseded: string[] = [];
+  readonly result = {
+    freed: { packs: 0, bytes: 0 },
+    pending: { packs: 0, bytes: 0 },
+    locked: { packs: 0, bytes: 0 },
+    deferred: { packs: 0, bytes: 0 },
+    writtenBytes: 0,
+  };
+
+  constructor(repository: Repository, options: TrimOptions) {
+    this.#repository = repository;
+    this.#options = options;
+    this.#objects = new PackObjects(repository.store);
+  }
+
+  /** The second step. Returns the pack if it needs a new generation. */
+  async dropOldObjects(need: PackNeed): Promise<readonly PackNeed[]> {
+    const { pack, needed } = need;
+    const [newest, older] = [newestOf(pack), pack.objects?.slice(0, -1) ?? []];
+    if (older.length === 0) return unusedBytes(need) > 0 ? [need] : [];
+    const { now, graceMs, dryRun } = this.#options;
+    const { store } = this.#repository;
+    if (!covers(await readTable(store, newest).catch(unlessOutOfReach), needed)) return [need];
+    const freedBytes = Math.max(0, (older[0] as StoredObject).bytes - newest.bytes);
+    const isDue = +newest.modified + graceMs <= +now;
+    if (isDue && !dryRun && this.#refusals < maxRefusals) {
+      const content = await store.get(newest.name).catch(unlessOutOfReach);
+      if (!content || !hasValidChecksum(content)) return [need];
+    }
+    this.superseded.push(...older.map(({ name }) => name));
+    if (!isDue) return this.#count("pending", freedBytes);
+    if (!dryRun && !(await this.#deleteAll(older))) return this.#count("locked", freedBytes);
+    this.#count("freed", freedBytes);
+    const left = { pack: { ...newest, id: pack.id, objects: [newest] }, needed };
+    return unusedBytes(left) > 0 ? [left] : [];
+  }
+
+  /** Newest first, so that the oldest object that exists always has every needed piece. */
+  async #deleteAll(objects: readonly StoredObject[]): Promise<boolean> {
+    for (const { name } of objects.toReversed()) {
+      const isDeleted = this.#refusals < maxRefusals && (await tryDelete(this.#repository.deleting, name));
+      this.#refusals = isDeleted ? 0 : this.#refusals + 1;
+      if (!isDeleted) return false;
+    }
+    return true;
+  }
+
+  /** The first step. */
+  async rewrite(need: PackNeed): Promise<void> {
+    const { maxRewriteBytes, dryRun } = this.#options;
+    const hasBudget = this.result.writtenBytes < maxRewriteBytes && !this.#isDiskFull;
+    const isWritten = hasBudget && (dryRun || (await this.#writeGeneration(need)));
+    if (isWritten) this.result.writtenBytes += trimmedSize(need.needed);
+    this.#count(isWritten ? "pending" : "deferred", Math.max(0, unusedBytes(need)));
+  }
+
+  async #writeGeneration({ pack, needed }: PackNeed): Promise<boolean> {
+    const { store } = this.#repository;
+    // A pack that lacks a needed piece is damaged, and stays as it is for `verify` to report.
+    if (!covers(await readAvailableBytes(store, pack).catch(unlessOutOfReach), needed)) return false;
+    const content = await this.#objects.get(pack.id).catch(unlessOutOfReach);
+    if (content === undefined || content.length <= needed.last) return false;
+    try {
+      await store.put(nextGenerationName(newestOf(pack).name), encodeTrimmedPack(content, needed));
+    } catch (error) {
+      if (!isRelightError(error, "FILE_SYSTEM")) throw error;
+      this.#isDiskFull = true;
+      return false;
+    }
+    this.superseded.push(...(pack.objects ?? [pack]).map(({ name }) => name));
+    return true;
+  }
+
+  #count(kind: Exclude<keyof TrimResult, "writtenBytes">, bytes: number): readonly [] {
+    this.result[kind] = { packs: this.result[kind].packs + 1, bytes: this.result[kind].bytes + bytes };
+    return [];
+  }
+}

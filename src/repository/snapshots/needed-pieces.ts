@@ -1,0 +1,71 @@
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { type PiecePlace, placeOf } from "../packs/pack-writer.ts";
+import type { PackBytes } from "../packs/trimmed-pack.ts";
+import { isOutOfReach, isUnreadable } from "./latest-entries.ts";
+import { withSegments } from "./record-index.ts";
+import { decodeRecord, isSlice, type PageSlice, type Segment, type StreamRecord } from "./stream-record.ts";
+
+type ReadPiece = (place: PiecePlace) => Promise<Uint8Array>;
+
+/** Collects the pieces that backups need: records, index pages, segments, and the same for the pinned backups. */
+export class NeededPieces {
+  readonly #read: ReadPiece;
+  /** By pack, the length of the piece at each offset. */
+  readonly #pieces = new Map<string, Map<number, number>>();
+  readonly #records = new Map<string, Promise<boolean>>();
+  readonly #slices = new Set<string>();
+
+  constructor(read: ReadPiece) {
+    this.#read = read;
+  }
+
+  /** Returns false if a part of the backup cannot be read, so that it may need any piece. Throws the store's errors. */
+  addBackup(record: PiecePlace): Promise<boolean> {
+    const adding = this.#records.get(placeOf(record)) ?? this.#addStored(record).catch(falseIfUnreadable);
+    this.#records.set(placeOf(record), adding);
+    return adding;
+  }
+
+  /** The same for a record that is in no pack yet. */
+  async addRecord({
+    segments,
+    pages = [],
+    before,
+  }: Pick<StreamRecord, "segments" | "pages" | "before">): Promise<boolean> {
+    for (const piece of [...segments, ...pages.flatMap(({ copies }) => copies)]) this.#add(piece);
+    const pinned = await Array.fromAsync(before, ({ record }) => this.addBackup(record));
+    return !pinned.includes(false);
+  }
+
+  get packs(): readonly string[] {
+    return [...this.#pieces.keys()];
+  }
+
+  bytesIn(pack: string): PackBytes {
+    const pieces = [...(this.#pieces.get(pack) ?? [])].sort(([a], [b]) => a - b);
+    return SequenceRanges.from(pieces.map(([offset, length]) => [offset, offset + length - 1]));
+  }
+
+  async #addStored(place: PiecePlace): Promise<boolean> {
+    this.#add(place);
+    const stored = decodeRecord(await this.#read(place));
+    // Thousands of records share the same slices of index pages.
+    const listed = stored.listed.filter((item) => !isSlice(item) || !this.#slices.has(sliceKey(item)));
+    for (const copy of listed.filter(isSlice).flatMap(({ page }) => page)) this.#add(copy);
+    const record = await withSegments({ ...stored, listed }, this.#read);
+    const isComplete = await this.addRecord(record);
+    for (const slice of listed.filter(isSlice)) this.#slices.add(sliceKey(slice));
+    return isComplete;
+  }
+
+  #add({ pack, offset, length }: PiecePlace | Segment): void {
+    this.#pieces.set(pack, (this.#pieces.get(pack) ?? new Map()).set(offset, length));
+  }
+}
+
+const sliceKey = ({ page, from, count }: PageSlice): string => `${page.map(placeOf).join()} ${from} ${count}`;
+
+function falseIfUnreadable(error: unknown): false {
+  if (!isUnreadable(error) && !isOutOfReach(error)) throw error;
+  return false;
+}
