@@ -24,7 +24,7 @@ export interface BackupRound extends AgentContext, Pick<JobContext, "confirmSite
   readonly accounts: AgentAccounts;
   readonly repository: Repository;
   readonly facts: RepositoryFacts;
-  readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges" | "compareWithinMs">;
+  readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges" | "expectDeletions" | "compareWithinMs">;
   /** Undefined: all streams. */
   readonly shard?: Shard | undefined;
   readonly tool: string;
@@ -104,8 +104,19 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   await round.onListed(listed, serverIds);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
-  const { expectPurges, compareWithinMs } = targets;
-  const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs, confirmSite, onKept };
+  const { expectPurges, expectDeletions, compareWithinMs } = targets;
+  const usual = {
+    ...beside,
+    tool,
+    signal,
+    clock,
+    shard,
+    expectPurges,
+    expectDeletions,
+    compareWithinMs,
+    confirmSite,
+    onKept,
+  };
   const probedStreams = (account: string): readonly string[] => listed.get(account) ?? [];
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
     backupToRepository(repository, sessions, {

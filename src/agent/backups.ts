@@ -96,8 +96,17 @@ export class Backups {
     const source = this.#source;
     const confirmSite = (): Promise<void> => this.#context.confirmSite(source, beside.signal);
     await confirmSite();
-    const { expectPurges, compareWithinMs } = targetsOf(this.#context);
-    const options = { ...beside, tool, clock, shard: settings.shard, expectPurges, compareWithinMs, allowEmpty: true };
+    const { expectPurges, expectDeletions, compareWithinMs } = targetsOf(this.#context);
+    const options = {
+      ...beside,
+      tool,
+      clock,
+      shard: settings.shard,
+      expectPurges,
+      expectDeletions,
+      compareWithinMs,
+      allowEmpty: true,
+    };
     const backup = await backupToRepository(repository, source, {
       ...options,
       streams,

@@ -2,7 +2,7 @@ import type { SiteFacts } from "../maintenance/overview/site-facts.ts";
 import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
 import type { JobContext } from "./job-context.ts";
 
-type Patterns = Pick<Targets, "streams" | "exclude" | "expectPurges" | "exceptions">;
+type Patterns = Pick<Targets, "streams" | "exclude" | "expectPurges" | "expectDeletions" | "exceptions">;
 
 /** The file's targets, for the accounts as the repository knows them now. */
 export const targetsOf = ({
@@ -29,6 +29,7 @@ export function withIdentities<Given extends Patterns>(targets: Given, site: Sit
     streams: targets.streams?.flatMap(expanded) ?? null,
     exclude: targets.exclude.flatMap(expanded),
     expectPurges: targets.expectPurges?.flatMap(expanded),
+    expectDeletions: targets.expectDeletions?.flatMap(expanded),
     exceptions: targets.exceptions.flatMap((one) => expanded(one.match).map((match) => ({ ...one, match }))),
   };
 }

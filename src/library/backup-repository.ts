@@ -57,6 +57,8 @@ export interface BackupOptions {
   readonly exclude?: readonly string[] | undefined;
   /** Streams that are purged on purpose: that is not reported as a loss. */
   readonly expectPurges?: readonly string[] | undefined;
+  /** Streams that are deleted on purpose. A confirmed deletion is not a loss, and the backups expire. */
+  readonly expectDeletions?: readonly string[] | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. 0: in this backup. */
   readonly compareWithinMs?: number | undefined;
   /** Write again at once what is stored beside deleted messages. Otherwise that happens within `compareWithinMs`. */

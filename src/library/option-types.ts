@@ -31,6 +31,7 @@ export const optionsOf = {
     streams: strings,
     exclude: strings,
     expectPurges: strings,
+    expectDeletions: strings,
     compareWithinMs: milliseconds,
     repack: boolean,
     system: any,

@@ -113,6 +113,8 @@ interface Summaries {
           readonly added_bytes: number;
           /** Streams that a restore was changing, as "ACCOUNT/STREAM". They keep their last backups. */
           readonly postponed?: readonly string[];
+          /** Streams that were deleted as expected, as "ACCOUNT/STREAM". */
+          readonly expected_deletions?: readonly string[];
           /** Streams that take no messages, because a merge has not ended. */
           readonly blocked?: readonly string[];
           readonly repack?: RepackJson;

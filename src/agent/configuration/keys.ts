@@ -144,6 +144,11 @@ export const choiceKeys = {
   ),
   exclude: optional(list(of.stream), '["TMP_*"]', "Not these streams."),
   "expect purges": optional(list(of.stream), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
+  "expect deletions": optional(
+    list(of.stream),
+    '["TENANT_*"]',
+    "Deleting these streams raises no alarm, and their backups expire. A lost disk still raises one.",
+  ),
   "audit events": optional(
     of.truth,
     "false",

@@ -184,6 +184,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
       streams: given.streams ?? null,
       exclude: given.exclude ?? [],
       expectPurges: given["expect purges"] ?? [],
+      expectDeletions: given["expect deletions"],
       loseAtMostMs,
       backWithinMs: given["back within"] ?? null,
       exceptions,

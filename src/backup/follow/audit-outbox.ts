@@ -78,8 +78,11 @@ export class AuditOutbox {
   learn({ results, snapshot }: RepositoryBackup, began: number): void {
     if (this.#waiting.size === 0) return;
     const stored = results.filter(({ status }) => status === "stored");
+    const existing = new Set(snapshot.streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
     const gone = snapshot.streams.filter(({ vanishedAt }) => vanishedAt !== null);
-    for (const key of [...stored, ...gone].map(keyOf)) {
+    // After an expected deletion, the snapshot has no entry.
+    const dropped = this.waiting.filter(({ key, isGone }) => isGone && !existing.has(key)).map(({ key }) => key);
+    for (const key of [...[...stored, ...gone].map(keyOf), ...dropped]) {
       const waiting = this.#waiting.get(key);
       if (waiting && waiting.recordedAt <= began) this.#waiting.delete(key);
     }

@@ -61,7 +61,9 @@ export class Chains {
     if (old && known && !old.end) {
       const isDoubted = how === "whole" && unexpected.some(({ code }) => code === "differed");
       known.place = entry.record;
-      if (!isDoubted && old.pinnedAt === record.before[0]?.takenAt) return old.absorb(record);
+      // An expected deletion pins nothing.
+      const isRecreated = how === "whole" && old.info.created !== record.created;
+      if (!isDoubted && !isRecreated && old.pinnedAt === record.before[0]?.takenAt) return old.absorb(record);
       old.close("a backup has replaced its start");
     } else if (old && known?.storedAt === undefined) return;
     const stream = new FollowedStream(this.#context, entry, record);

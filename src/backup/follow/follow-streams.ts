@@ -34,7 +34,15 @@ export type ConnectedSite = SiteSource & Pick<KeptSessions, "sessions" | "reopen
 export interface FollowOptions
   extends Pick<
       RepositoryBackupOptions,
-      "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs" | "onKept"
+      | "tool"
+      | "streams"
+      | "exclude"
+      | "shard"
+      | "expectPurges"
+      | "expectDeletions"
+      | "allowEmpty"
+      | "compareWithinMs"
+      | "onKept"
     >,
     Pick<FollowerOptions, "onEvent" | "onConfirmed">,
     EndlessContext {

@@ -52,6 +52,7 @@ export class FollowerAudit {
   /** Call it after a snapshot, which may have opened further sessions. */
   learn(backup: RepositoryBackup, sessions: readonly NamedSession[], began: number): void {
     this.#entries ??= new Map();
+    for (const entry of backup.expectedDeletions) this.#entries.delete(keyOf(entry));
     for (const entry of backup.snapshot.streams) {
       const known = this.#entries.get(keyOf(entry));
       // Snapshots overlap, so this one may have an older entry.

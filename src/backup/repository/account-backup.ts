@@ -24,7 +24,8 @@ export type StreamInRun =
 
 /** What a run did for one account. */
 export interface AccountInRun
-  extends Pick<AccountStreams, "present" | "vanished" | "isLoadChecked" | "blocked" | "unlisted"> {
+  extends Pick<AccountStreams, "present" | "vanished" | "witnesses" | "isLoadChecked" | "blocked" | "unlisted"> {
+  readonly account: string;
   readonly results: readonly StreamInRun[];
   /** Of a few streams, by "ACCOUNT/STREAM". */
   readonly raftGroups: readonly (readonly [key: string, group: string])[];
@@ -124,11 +125,13 @@ export class AccountBackup {
 
   get result(): AccountInRun {
     const { account } = this;
-    const { streams, vanished, isLoadChecked, blocked, unlisted } = this.#listing;
+    const { streams, vanished, witnesses, isLoadChecked, blocked, unlisted } = this.#listing;
     const raftGroups = streams.flatMap(({ config, cluster }) =>
       cluster?.raft_group ? [[keyOf({ account, stream: config.name }), cluster.raft_group] as const] : [],
     );
     return {
+      account,
+      witnesses,
       results: this.#results,
       raftGroups: raftGroups.slice(0, 3),
       present: [...this.present, ...this.newStreams],

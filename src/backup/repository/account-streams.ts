@@ -29,6 +29,8 @@ export interface BackupSelection {
   readonly shard?: Shard | undefined;
   /** Streams whose messages are deleted on purpose: that is not reported as a loss. */
   readonly expectPurges?: readonly string[] | undefined;
+  /** Streams that are deleted on purpose. A confirmed deletion is not a loss, and the backups expire. */
+  readonly expectDeletions?: readonly string[] | undefined;
   readonly allowEmpty?: boolean | undefined;
   /** Only these streams, as they were a moment ago. The account is not listed, so no other stream counts as gone. */
   readonly listed?: readonly StreamInfo[] | undefined;
@@ -55,6 +57,8 @@ export interface AccountStreams {
   readonly present: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Last backups of streams that the account no longer has, and that are not excluded. */
   readonly vanished: readonly StreamEntry[];
+  /** The listed streams, selected or not, if some have vanished. Undefined if a wiped server explains one of those. */
+  readonly witnesses?: readonly StreamInfo[] | undefined;
   /** The server has confirmed that none of `vanished` merely failed to load. */
   readonly isLoadChecked?: boolean | undefined;
   /** Streams of the account whose subjects a restore has set aside, selected or not. */
@@ -153,6 +157,7 @@ export async function accountStreams(
     ],
     present: [...present].map((stream) => ({ account, stream })),
     vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),
+    witnesses: absent.length > 0 && bare.size === 0 ? streams : undefined,
     isLoadChecked: notLoaded.isComplete,
     unlisted: listError && unlistedNote(account, listError),
     blocked: (await unfinishedRestores(session.api, streams))

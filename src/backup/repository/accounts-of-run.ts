@@ -31,7 +31,9 @@ export async function accountsOfRun<Given extends Options>(
     return [site, { ...withKeys(given, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
   }
   const accounts = await nameAccounts([source].flat());
-  const typed = [given.streams, given.exclude, given.expectPurges].flatMap((names) => names ?? []);
+  const typed = [given.streams, given.exclude, given.expectPurges, given.expectDeletions].flatMap(
+    (names) => names ?? [],
+  );
   const names = typed.some((name) => name.includes("/")) ? await readAccountNames(repository) : AccountNames.none;
   const api = accounts[0]?.session.api;
   const ofSessions: AccountsOfRun = {
@@ -64,4 +66,5 @@ export const withKeys = <Given extends BackupSelection>(given: Given, names: Acc
   streams: given.streams && names.streamsOf(given.streams),
   exclude: given.exclude && names.streamsOf(given.exclude),
   expectPurges: given.expectPurges && names.streamsOf(given.expectPurges),
+  expectDeletions: given.expectDeletions && names.streamsOf(given.expectDeletions),
 });

@@ -28,6 +28,7 @@ import {
 } from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
+import { ExpectedDeletions } from "./expected-deletions.ts";
 import { FollowedLosses } from "./followed-losses.ts";
 import { type KeptProgress, keptProgress } from "./kept-progress.ts";
 import { MergeBudget } from "./merge-levels.ts";
@@ -89,6 +90,8 @@ export interface RepositoryBackup {
   readonly postponed: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Copies from a restore under another name that somebody has deleted. */
   readonly deletedCopies: readonly StreamEntry[];
+  /** The last backups of the streams that were deleted as expected, including those that were created again. */
+  readonly expectedDeletions: readonly StreamEntry[];
   /** All streams of the accounts, selected or not. */
   readonly present: AccountStreams["present"];
   /** Accounts with backups that the system account no longer sees. */
@@ -164,6 +167,11 @@ async function storeAndCommit(
   ]);
   const outOfReach = new Set([...damaged, ...run.archived, ...run.missing]);
   const followed = await FollowedLosses.read(repository, run.known, run.shard);
+  const deletions = new ExpectedDeletions(repository, {
+    patterns: options.expectDeletions,
+    known: run.known,
+    restores,
+  });
   const packUsage = new PackUsage(repository, run);
   // A restore waits for its safety backup.
   const mergeBudget = options.listed ? undefined : new MergeBudget();
@@ -186,6 +194,7 @@ async function storeAndCommit(
     lasting: run.newWriter(),
     mergeBudget,
     expectPurges: options.expectPurges ?? [],
+    deletions,
     isSuspect,
     compareWithinMs,
     scratch: options.scratch ?? tmpdir(),
@@ -194,7 +203,14 @@ async function storeAndCommit(
   const visited = await storeAccounts(shared, { ofRun, servers }, { ...options, followed, turns });
   const { done, failedAccounts, accounts, present } = visited;
   await progress.settled();
-  const gone = await restores.reallyGone([...done.flatMap((one) => one.vanished), ...visited.vanished]);
+  // An account that was not listed may have been removed, which a running server allows.
+  const observations = new Map(
+    done.map(({ account, witnesses }) => [account, { server: servers.find(account), witnesses }]),
+  );
+  const missing = [...done.flatMap((one) => one.vanished), ...visited.vanished];
+  const gone = await restores.reallyGone(missing, (entry) =>
+    deletions.confirm(entry, observations.get(entry.account) ?? {}),
+  );
   const { vanished, warnings } = await vanishedAtRestart(
     repository,
     await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last)),
@@ -208,8 +224,9 @@ async function storeAndCommit(
   );
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
+  const accountedFor = [...postponed, ...deletions.confirmed];
   const nowhere = missingStreams(
-    (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
+    (options.streams ?? []).filter((name) => !accountedFor.some((one) => isNamed(one, name))),
     visited,
     run.shard,
   );
@@ -221,15 +238,21 @@ async function storeAndCommit(
   if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
   const first = [...done.flatMap((one) => one.results), ...visited.failed, ...nowhere];
   const { deletedCopies } = restores;
-  for (const { account, stream, takenAt } of deletedCopies)
+  const expectedDeletions = deletions.confirmed;
+  const missingKeys = new Set(missing.map(keyOf));
+  const released = [...deletedCopies, ...expectedDeletions.filter((entry) => missingKeys.has(keyOf(entry)))];
+  for (const { account, stream, takenAt } of released)
     await writeRelease(repository, { account, stream, until: takenAt });
   const unlisted = done.flatMap((one) => one.unlisted ?? []);
   const ofRest = {
     known: run.known,
     vanished,
-    maybeNotLoaded,
-    warnings: [...unlisted, ...warnings],
-    deletedCopies,
+    warnings: [
+      ...vanishedSince(vanished, maybeNotLoaded).map((note) => deletions.explain(note, note)),
+      ...unlisted,
+      ...warnings,
+    ],
+    released,
     failedAccounts,
     started: shared.started,
   };
@@ -276,6 +299,7 @@ async function storeAndCommit(
     failedAccounts,
     postponed,
     deletedCopies,
+    expectedDeletions,
     names: ofRun.names,
     goneAccounts: visited.goneAccounts,
     present,
@@ -292,20 +316,19 @@ function contentOf(run: {
   readonly results: readonly StreamInRun[];
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly vanished: readonly StreamEntry[];
-  readonly maybeNotLoaded: ReadonlySet<string>;
   readonly warnings: readonly Unexpected[];
-  readonly deletedCopies: readonly StreamEntry[];
+  readonly released: readonly StreamEntry[];
   readonly failedAccounts: readonly FailedAccount[];
   /** RFC 3339. */
   readonly started: string;
 }): RunContent {
   const { results, known, vanished, failedAccounts, started } = run;
   const entries = new Map(known);
-  for (const entry of run.deletedCopies) entries.delete(keyOf(entry));
+  for (const entry of run.released) entries.delete(keyOf(entry));
   const unexpected: Unexpected[] = failedAccounts.map(({ account, error }) => {
     return { account, stream: "*", code: "failed", text: error.message };
   });
-  unexpected.push(...vanishedSince(vanished, run.maybeNotLoaded), ...run.warnings);
+  unexpected.push(...run.warnings);
   for (const entry of vanished) entries.set(keyOf(entry), { ...entry, vanishedAt: entry.vanishedAt ?? started });
   for (const result of results) {
     const { account, stream } = result;

@@ -52,7 +52,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
   const { consumers, ahead, expired, restores } = look;
   const { stored, history, keys, purges, merged } = reading;
   const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const last = lastBackupOf(look);
+  const last = history?.isExpectedDeletion ? undefined : lastBackupOf(look);
   const continued = sameStreamBackup(last, reading.checked);
   const comparedLosses = history?.beforeLosses ?? look.before?.beforeLosses ?? [];
   const purge = purges?.loss;
@@ -113,7 +113,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
 
 /** The earlier backups that the new record keeps, newest first. */
 function pinnedBackups({ before, intact, loss }: FirstLook, { history, keys }: Reading): readonly EarlierStream[] {
-  if (!before || !intact) return [];
+  if (!before || !intact || history?.isExpectedDeletion) return [];
   const { record, isWhole } = intact;
   if (history?.pinned) {
     const { pinned, start } = history;

@@ -23,6 +23,8 @@ export interface History {
   readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion" | "isRestart"> | undefined;
   /** Set if an earlier backup is kept in its place. */
   readonly start?: JudgedKeys["start"];
+  /** The stream was deleted as expected and created again, so the new backup inherits nothing. */
+  readonly isExpectedDeletion?: true | undefined;
   /** For the new entry. */
   readonly beforeLosses: readonly string[];
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { hour, sequences, sketchEntry, sketchInfo, sketchRecord } from "../../../test/support/sketch-backup.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { ExpectedDeletions } from "./expected-deletions.ts";
 import { judgeHistory } from "./judge-history.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
 
@@ -12,7 +13,14 @@ async function judged(first: number, isRestoring: boolean) {
     isKnown = await Promise.resolve(isRestoring);
   };
   const restores = { refresh, postpones: () => isKnown, since: () => [], tails: new Map() } as unknown as RestoreWatch;
-  const context = { session: { api: { connection: {} } } as Session, restores, expectPurges: [], now: () => hour(12) };
+  const deletions = {} as ExpectedDeletions;
+  const context = {
+    session: { api: { connection: {} } } as Session,
+    restores,
+    deletions,
+    expectPurges: [],
+    now: () => hour(12),
+  };
   const current = { info: sketchInfo(first, 120), live: sequences(first, 120), isContinued: true, checked: undefined };
   const history = await judgeHistory(
     context,

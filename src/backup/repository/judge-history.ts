@@ -1,3 +1,4 @@
+import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { LastBackup } from "./check-backup.ts";
 import { checkRestores } from "./check-restores.ts";
@@ -5,7 +6,7 @@ import { decideHistory, type History, type HistoryFacts, type JudgedStream, need
 import { findLossOfMessages } from "./find-loss.ts";
 import type { StoreContext } from "./store-context.ts";
 
-type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores">;
+type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores" | "deletions">;
 
 /**
  * Tells losses from restores. Returns undefined if a restore is working on the stream, so that nothing can be said yet.
@@ -16,7 +17,7 @@ export async function judgeHistory(
   last: LastBackup,
   current: JudgedStream,
 ): Promise<History | undefined> {
-  const { session, restores } = context;
+  const { session, restores, deletions } = context;
   const { entry, record } = last;
   const facts: HistoryFacts = {
     ...current,
@@ -30,5 +31,11 @@ export async function judgeHistory(
     await restores.refresh();
     if (restores.postpones(entry)) return undefined;
   }
-  return decideHistory(last, facts, await checkRestores(context, last, current));
+  const history = decideHistory(last, facts, await checkRestores(context, last, current));
+  const isRecreated = history.notes.some(({ code }) => code === "created-anew");
+  if (!isRecreated) return history;
+  // No witnesses: a wiped server of a cluster can also recreate a stream with a new creation time.
+  if (await deletions.confirm(entry, { server: findStreamServer(session.api) }))
+    return { notes: [], beforeLosses: [], isExpectedDeletion: true };
+  return { ...history, notes: history.notes.map((note) => deletions.explain(entry, note)) };
 }

@@ -22,6 +22,7 @@ import {
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
+import { type AccountObservation, ExpectedDeletions } from "./expected-deletions.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
 import { judgeHistory } from "./judge-history.ts";
@@ -74,17 +75,23 @@ export async function planBackup(
   const now = (): string => timestamp(options);
   const restores = new RestoreWatch(repository, { known, now, site: connection && siteOf({ connection }) });
   const [damaged] = await Promise.all([damagedPacks(repository), restores.refresh()]);
-  const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
+  const deletions = new ExpectedDeletions(repository, { patterns: options.expectDeletions, known, restores });
+  const findLost = (
+    missing: readonly StreamEntry[],
+    observation: AccountObservation,
+  ): Promise<readonly StreamEntry[]> => restores.reallyGone(missing, (entry) => deletions.confirm(entry, observation));
+  const context = { repository, damaged, restores, deletions, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const visited = await ofRun.visit(known, options, async (one) => {
-    const { streams, silent, present, vanished, isLoadChecked, unlisted } = await accountStreams(
+    const { streams, silent, present, vanished, witnesses, isLoadChecked, unlisted } = await accountStreams(
       { ...one, repository },
       known,
       options,
     );
     const server = findStreamServer(one.session.api);
     const maybeNotLoaded = await possibleLoadFailures(repository, isLoadChecked ? [] : vanished, () => server);
-    unexpected.push(...vanishedSince(await restores.reallyGone(vanished), maybeNotLoaded));
+    const lost = vanishedSince(await findLost(vanished, { server, witnesses }), maybeNotLoaded);
+    unexpected.push(...lost.map((note) => deletions.explain(note, note)));
     if (unlisted) unexpected.push(unlisted);
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, atOnce, async (info) => {
@@ -101,7 +108,7 @@ export async function planBackup(
     return { planned, present, unlisted };
   });
   const { done, failedAccounts, accounts, present } = visited;
-  unexpected.push(...vanishedSince(await restores.reallyGone(visited.vanished)));
+  unexpected.push(...vanishedSince(await findLost(visited.vanished, {})));
   const nowhere = missingStreams(options.streams ?? [], visited, options.shard);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return {
@@ -118,7 +125,7 @@ interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {
 }
 
 async function planStream(
-  context: Pick<StoreContext, "repository" | "damaged" | "expectPurges" | "restores" | "now">,
+  context: Pick<StoreContext, "repository" | "damaged" | "expectPurges" | "restores" | "deletions" | "now">,
   { session }: NamedSession,
   listed: StreamInfo,
   before: StreamEntry | undefined,

@@ -6,6 +6,7 @@ import { restoredTails } from "../../repository/restores/restored-tails.ts";
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import { areSpareCopies } from "./deleted-copies.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
@@ -80,13 +81,19 @@ export class RestoreWatch {
 
   /**
    * Of the streams that an account did not list, those that are really gone. One that has vanished again after a
-   * restore is returned as if it had just vanished. Throws the store's errors.
+   * restore is returned as if it had just vanished. `isExpected` leaves out the deletions that are no loss. Throws the
+   * store's errors.
    */
-  async reallyGone(unlisted: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
+  async reallyGone(
+    unlisted: readonly StreamEntry[],
+    isExpected: (entry: StreamEntry) => Promise<boolean>,
+  ): Promise<readonly StreamEntry[]> {
     if (unlisted.length === 0) return [];
     await this.refresh();
-    const gone = unlisted
-      .filter((entry) => !this.postpones(entry))
+    const missing = unlisted.filter((entry) => !this.postpones(entry));
+    const expected = await Array.fromAsync(readAhead(missing, 8, isExpected));
+    const gone = missing
+      .filter((_entry, index) => !expected[index])
       .map((entry) => (this.since(entry).some(this.#isHere) ? { ...entry, vanishedAt: null } : entry));
     const fresh = gone.filter(({ vanishedAt }) => vanishedAt === null);
     // A copy that vanishes with other streams was not deleted on purpose.

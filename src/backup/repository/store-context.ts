@@ -5,6 +5,7 @@ import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Context } from "../../system/context.ts";
+import type { ExpectedDeletions } from "./expected-deletions.ts";
 import type { MergeBudget } from "./merge-levels.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
@@ -40,6 +41,7 @@ export interface StoreContext extends Context {
   readonly leaving?: { readonly packs: ReadonlySet<string>; readonly writer: PieceWriter } | undefined;
   /** Names of streams whose messages are deleted on purpose. */
   readonly expectPurges: readonly string[];
+  readonly deletions: ExpectedDeletions;
   /** When the run began, by the store's clock; RFC 3339. */
   readonly started: string;
   /** The time now, by that clock. */

@@ -43,6 +43,7 @@ import { tool } from "../version.ts";
 interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags, SiteFlags {
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
+  readonly expectDeletions?: readonly string[];
   readonly compareWithin: number;
   readonly repack?: boolean;
   readonly failUntilReleased?: boolean;
@@ -66,6 +67,7 @@ export function registerRepositoryBackup(parent: Command): void {
     .addOption(flagOption("exclude"))
     .addOption(shardOption("back up"))
     .addOption(flagOption("expectPurges"))
+    .addOption(flagOption("expectDeletions"))
     .addOption(flagOption("compareWithin"))
     .addOption(flagOption("repack").conflicts(["dryRun", "follow"]))
     .addOption(flagOption("failUntilReleased"))
@@ -97,15 +99,25 @@ export function registerRepositoryBackup(parent: Command): void {
       if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} needs ${Flag.follow}`);
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} cannot be less than 1s`);
     };
-    const { exclude, allowEmpty, expectPurges, shard } = flags;
-    const selection = { streams: streams.length > 0 ? streams : undefined, exclude, allowEmpty, expectPurges, shard };
+    const { exclude, allowEmpty, expectPurges, expectDeletions, shard } = flags;
+    const selection = {
+      streams: streams.length > 0 ? streams : undefined,
+      exclude,
+      allowEmpty,
+      expectPurges,
+      expectDeletions,
+      shard,
+    };
     if (flags.follow) await performCommand(command, { validate, ...following(selection, flags) });
     else if (flags.dryRun) await performCommand(command, { validate, ...planning(selection, flags) });
     else await performCommand(command, { validate, ...backingUp(selection, flags) });
   });
 }
 
-type Selection = Pick<BackupSelection, "streams" | "exclude" | "allowEmpty" | "expectPurges" | "shard">;
+type Selection = Pick<
+  BackupSelection,
+  "streams" | "exclude" | "allowEmpty" | "expectPurges" | "expectDeletions" | "shard"
+>;
 
 const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownBackup, NamedResult> => ({
   call: async (context) => {

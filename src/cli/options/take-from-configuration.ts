@@ -173,14 +173,16 @@ async function takeRepository(
 export const placeOf = (address: string): string =>
   isStoreUrl(address) ? address.replace(/\/+$/, "") : resolve(expandHome(address));
 
-/** A backup by hand must not store what the agent leaves out, nor report the purges that it expects. */
+/** A backup by hand must not store what the agent leaves out, nor report the purges and deletions that it expects. */
 function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {
-  const { streams, exclude, "expect purges": expectPurges, "audit events": auditEvents } = readChoice(file);
+  const choice = readChoice(file);
+  const { streams, exclude, "audit events": auditEvents } = choice;
   const add = (option: string, names: readonly string[] | undefined): void => {
     if (names && hasOption(command, option))
       command.setOptionValue(option, [...(command.getOptionValue(option) ?? []), ...names]);
   };
-  add("expectPurges", expectPurges);
+  add("expectPurges", choice["expect purges"]);
+  add("expectDeletions", choice["expect deletions"]);
   if (auditEvents === false && hasOption(command, "auditEvents")) command.setOptionValue("auditEvents", false);
   if (command.args.length > 0) return;
   add("exclude", exclude);

@@ -72,6 +72,7 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
       unexpected: snapshot.unexpected,
       blocked: blocked.map(keyOf),
       postponed: postponed.map(keyOf),
+      expected_deletions: backup.expectedDeletions.map(keyOf),
       repack: { ...repack, kept: repack.kept.map(keyOf) },
       account_names: shownNames().byKey,
       unreleased_losses: losses.map(unreleasedLossJson),
@@ -100,6 +101,8 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   printUndoCommands(lost, connectionOf, backup.goneAccounts);
   for (const one of backup.deletedCopies)
     printText(`NOTE    ${nameOf(one)}: this restored copy was deleted, which is no loss\n`);
+  for (const entry of backup.expectedDeletions)
+    printText(`NOTE    ${nameOf(entry)}: deleted as expected; its backups will expire\n`);
   printUnreleasedLosses(
     losses.filter((one) => !found.has(keyOf(one))),
     connectionOf,

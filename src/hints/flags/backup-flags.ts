@@ -9,6 +9,12 @@ export const backupFlags = {
     type: "streams",
     help: "do not report purges of this stream as losses; may be repeated",
   },
+  expectDeletions: {
+    name: "--expect-deletions",
+    value: "<stream>",
+    type: "streams",
+    help: "do not report the deletion of this stream as a loss, and let its backups expire; may be repeated",
+  },
   compareWithin: {
     name: "--compare-within",
     value: "<time>",

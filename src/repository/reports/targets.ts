@@ -16,6 +16,8 @@ export interface Targets {
   readonly exclude: readonly string[];
   /** Streams whose messages are deleted on purpose. */
   readonly expectPurges?: readonly string[] | undefined;
+  /** Streams that are deleted on purpose. A confirmed deletion is not a loss, and the backups expire. */
+  readonly expectDeletions?: readonly string[] | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. */
   readonly compareWithinMs?: number | undefined;
   readonly loseAtMostMs: number;

@@ -6,7 +6,7 @@ import { isLoss, type Snapshot, type StreamEntry } from "./snapshot.ts";
 type RunResult = Pick<Snapshot, "streams" | "unexpected" | "finished">;
 
 /** An event and a backup each read the store's clock, which may tell only whole seconds. */
-const clockMarginMs = 5_000;
+export const clockMarginMs = 5_000;
 
 const causeOfKind: Readonly<Record<LossKind, AuditEvent["kind"] | undefined>> = {
   vanished: "delete",
