@@ -1,4 +1,5 @@
 import { marginMs, type SeenChange } from "../repository/log/change.ts";
+import { hasExpiredChanges, withExpiredChanges } from "../repository/log/expired-changes.ts";
 import { type Continued, continuationsOf, damageWarnings } from "../repository/log/latest-followed.ts";
 import { followedEntry, type LogPart } from "../repository/log/log-reader.ts";
 import { isInSpans, lastListed } from "../repository/log/log-spans.ts";
@@ -46,46 +47,30 @@ export async function followedAt(
     listedAt: Math.max(...listings.map((listedAt) => listedAt(base.entry))),
   }));
   const log = await repository.log.read(isInSpans(spans));
-  const snapshots = new Set((await repository.snapshots()).map(({ id }) => id));
   const found = new Map(states);
   await inParallel([...states], atOnce, async ([key, state]) => {
     // The time of a backup or of a followed state means that one, whatever the server's clock said.
     if (state.until === undefined) return;
-    const moment = { repository, log, begins, snapshots, at, then };
+    const moment = { log, begins, at, then };
     const byStore = proposed.get(key);
-    const named = byStore && isOlder(byStore) && namedState(at, await chainsAfter(moment, byStore.entry));
+    const named = byStore && isOlder(byStore) && namedState(at, await continuationsOf(repository, log, byStore.entry));
     if (named) found.set(key, named);
     if (named || state.seenUntil !== undefined) return;
-    const chains = await chainsAfter(moment, state.entry);
+    const chains = await continuationsOf(repository, log, state.entry);
     const followed = inChain(at, state.entry, chains) ?? afterChain(moment, state, chains);
     const warnings = [...(state.warnings ?? []), ...(followed.warnings ?? [])];
     found.set(key, warnings.length > 0 ? { ...followed, warnings } : followed);
   });
-  return found;
+  return withExpiredChanges(found, log.expired, { at: new Date(then), isExact: ({ until }) => until === undefined });
 }
 
 interface FollowedMoment {
-  readonly repository: Repository;
   readonly log: LogPart;
   /** When the whole log begins, in ms. */
   readonly begins: number;
-  /** The ids of all snapshots. */
-  readonly snapshots: ReadonlySet<string>;
   readonly at: Date;
   /** The moment by the store's clock, in ms. */
   readonly then: number;
-}
-
-/** Each chain up to a state whose messages were in a snapshot that is forgotten. */
-async function chainsAfter(
-  { repository, log, snapshots }: FollowedMoment,
-  entry: StreamEntry,
-): Promise<readonly Continued[]> {
-  return (await continuationsOf(repository, log, entry)).map((chain) => {
-    const { base, changes, states } = chain;
-    const lost = changes.find(({ heldBy, came }) => heldBy && came.last > base.lastSequence && !snapshots.has(heldBy));
-    return lost ? { ...chain, states: states.filter(({ number }) => number < lost.number) } : chain;
-  });
 }
 
 /** Pure. */
@@ -133,7 +118,8 @@ function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly
   // Chain and backup may have looked at nearly the same time.
   const isLater = state.next && (state.next.takenAt > entry.takenAt || state.next.lastSequence > entry.lastSequence);
   const next = isLater ? state.next : state.next && entry;
-  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= then;
+  const hasExpired = hasExpiredChanges(entry, log.expired, new Date(then));
+  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= then && !hasExpired;
   const gap = isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [];
   return { entry, next, until: at, warnings: [...damageWarnings(log), ...gap] };
 }

@@ -1,10 +1,11 @@
 import type { RelightError } from "../../errors.ts";
-import type { Change } from "../../repository/log/change.ts";
-import { type LogName, listLog } from "../../repository/log/log-names.ts";
-import { type LogSegment, loadChanges, putLog, readLog, sealLog } from "../../repository/log/log-object.ts";
+import type { Change, ExpiredChanges } from "../../repository/log/change.ts";
+import { withoutExpired } from "../../repository/log/expired-changes.ts";
+import { type LogName, listLog, logName } from "../../repository/log/log-names.ts";
+import { type LogSegment, loadChanges, putLog, readLogIndex, sealLog } from "../../repository/log/log-object.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { markOf } from "../../repository/snapshots/keyed-hash.ts";
-import { isDamage } from "../../repository/snapshots/latest-entries.ts";
+import { isDamage, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark } from "../../repository/snapshots/stream-record.ts";
 import { deleteSpare } from "../../repository/store/deletions.ts";
@@ -40,12 +41,18 @@ export async function copyLog(source: Repository, target: Repository, options: C
   for (const object of objects.filter((one) => isNeeded(one) && !isThere(one))) {
     signal?.throwIfAborted();
     try {
-      const changes = await readLog(source, object);
+      const index = await readLogIndex(source, object);
+      const { changes, expired } = withoutExpired(
+        index,
+        await expiredIn(target, copies.get(object.writer) ?? [], object),
+      );
       // The snapshot that has absorbed it is newer than this copy, so the next copy takes both.
       if (object.until > Number(snapshots.at(-1)?.time) && changes.some(({ heldBy }) => heldBy && !ids.has(heldBy)))
         continue;
       const loaded = (await loadChanges(source, changes)).map((change) => withHashesOf(target, change, reader));
-      await putLog(target.store, object.name, await sealLog(target.keyRing, object.name, loaded));
+      // Releases up to 1.2.0 may read the target, and would take a rewritten small object for a merged one.
+      const name = object.isMerged ? object.name : logName(object.from, object.writer, object.first);
+      await putLog(target.store, name, await sealLog(target.keyRing, name, loaded, expired));
     } catch (error) {
       if (!isDamage(error)) throw error;
       // One that is missing was merged or has expired meanwhile.
@@ -56,6 +63,15 @@ export async function copyLog(source: Repository, target: Repository, options: C
     target.store,
     there.covered.map(({ object }) => object),
   );
+}
+
+/** What the target's retention has removed from the objects that a merged one will replace. It must not come back. */
+async function expiredIn(target: Repository, copies: readonly LogName[], merged: LogName): Promise<ExpiredChanges[]> {
+  const rewritten = copies.filter(
+    ({ generation, first, last }) => generation > 0 && first <= merged.last && merged.first <= last,
+  );
+  const indexes = await Array.fromAsync(rewritten, (copy) => readLogIndex(target, copy).catch(unlessUnreadable));
+  return indexes.flatMap((index) => index?.expired ?? []);
 }
 
 /** Marks of messages in other changes are dropped, because they cannot be computed. */

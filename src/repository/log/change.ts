@@ -63,6 +63,18 @@ export interface Change<Stored = Segment> {
   readonly end?: ChainEnd | undefined;
 }
 
+/** A tombstone: retention has removed a stream's changes from an object. Without it, the stream would look quiet. */
+export interface ExpiredChanges {
+  readonly account: string;
+  readonly stream: string;
+  /** The {@link timeOfChange} of the first and of the last one. */
+  readonly from: string;
+  readonly until: string;
+}
+
+/** By the store's clock; RFC 3339. A change without a state happened after this time. */
+export const timeOfChange = ({ seen, previous }: Pick<Change, "seen" | "previous">): string => seen?.at ?? previous;
+
 export type SeenChange = Change & { readonly seen: SeenState };
 
 export const isSeen = (change: Change): change is SeenChange => change.seen !== undefined;

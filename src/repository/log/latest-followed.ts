@@ -15,6 +15,8 @@ import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { backupsBeforeLosses } from "../snapshots/stream-record.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { type ChainEnd, type Change, marginMs, type SeenChange, type SeenState } from "./change.ts";
+import { withExpiredChanges } from "./expired-changes.ts";
+import type { HolderCheck } from "./holders.ts";
 import { followedEntry, type LogPart } from "./log-reader.ts";
 import { isInSpans, lastListed, logStart } from "./log-spans.ts";
 
@@ -39,7 +41,7 @@ export interface Continued extends Continuation {
 /** What each chain of a stream adds to its backup. Nothing, if that is damaged: whoever reads it reports that. */
 export async function continuationsOf(
   repository: Repository,
-  { chains }: Pick<LogPart, "chains">,
+  { chains, isHeld }: Pick<LogPart, "chains" | "isHeld">,
   entry: StreamEntry,
 ): Promise<readonly Continued[]> {
   const from = async (base: StreamEntry, chain: readonly Change[]): Promise<Continued> => ({
@@ -56,12 +58,23 @@ export async function continuationsOf(
       // Of two backups at about the same time, the one with the later time may have fewer messages.
       const isAhead = found.cutOff && first?.number === 0 && first.previous <= entry.takenAt;
       const own = isAhead && found.changes.length === 0 && (await startOfChain(repository, first));
-      return own ? await from(own, chain) : found;
+      return await withHeldStates(own ? await from(own, chain) : found, isHeld);
     });
   } catch (error) {
     if (isUnreadable(error)) return [];
     throw error;
   }
+}
+
+/** Cuts a chain off at the first change whose messages were in a backup that retention has removed. */
+async function withHeldStates(chain: Continued, isHeld: HolderCheck): Promise<Continued> {
+  const { base, changes, states, cutOff } = chain;
+  for (const { heldBy, came, number } of changes) {
+    if (heldBy === undefined || came.last <= base.lastSequence || (await isHeld(heldBy, keyOf(base)))) continue;
+    const lastLost = states.findLast((state) => state.number >= number);
+    return { ...chain, states: states.filter((state) => state.number < number), cutOff: cutOff ?? lastLost };
+  }
+  return chain;
 }
 
 /** A follower stops within seconds when its site moves: see `untilMoved`. */
@@ -109,13 +122,14 @@ export async function latestStates(
     (one) => overlaps(one.shard, shard) && isWanted(one),
     areLast ? logStart(entries.values()) : undefined,
   );
-  return await statesIn(repository, log, entries);
+  return await statesIn(repository, log, entries, until);
 }
 
 async function statesIn(
   repository: Repository,
   log: LogPart,
   entries: ReadonlyMap<string, StreamEntry>,
+  until?: Date,
 ): Promise<ReadonlyMap<string, LatestState>> {
   const damage = damageWarnings(log);
   const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));
@@ -134,7 +148,7 @@ async function statesIn(
     const warnings = hole ? [...damage, hole] : damage;
     states.set(key, { entry, warnings, ...(damage.length === 0 && { hole }), ...(end && { end }) });
   });
-  return states;
+  return withExpiredChanges(states, log.expired, { at: until });
 }
 
 /** Orders chains by their last states. The sequences of one that went back say nothing. */

@@ -18,12 +18,14 @@ export interface LogName extends StoredObject {
   /** No change in it is later, and no snapshot that it needs. */
   readonly until: number;
   readonly isMerged: boolean;
+  /** How often retention has rewritten it without some streams' changes. */
+  readonly generation: number;
 }
 
 export interface LogListing {
   /** Oldest first. */
   readonly objects: readonly LogName[];
-  /** Objects that a merged one replaces, each with that one. */
+  /** Objects that a merged or rewritten one replaces, each with that one. */
   readonly covered: readonly { readonly object: LogName; readonly by: LogName }[];
   /** This user may not list the log. That must not stop the work with snapshots. */
   readonly isWithheld?: true;
@@ -37,21 +39,38 @@ export const logName = (time: number, writer: string, number: number): string =>
 
 /** Two processes may merge the same objects, so the name has a random part. */
 export const mergedName = (first: LogName, last: LogName, until: number): string =>
-  `${first.name}-${count(last.last)}-${stamp(until)}-${randomBytes(4).toString("hex")}`;
+  `${rangeName({ ...first, last: last.last, until })}-${randomPart()}`;
+
+/** The name of an object's next generation. It has the same numbers and times, so readers select it as before. */
+export function rewrittenName(object: LogName): string {
+  const generation = (object.generation + 1).toString(16).padStart(generationDigits, "0");
+  return `${rangeName(object)}-${generation}${randomPart()}`;
+}
+
+const generationDigits = 4;
+const randomDigits = 8;
+const randomPart = (): string => randomBytes(randomDigits / 2).toString("hex");
+
+/** All generations of an object share this part of the name. */
+const rangeName = ({ from, writer, first, last, until }: LogName): string =>
+  `${logName(from, writer, first)}-${count(last)}-${stamp(until)}`;
 
 /** The writer and the number of an object that is not merged. Pure. */
 export const placeOf = (name: string): Pick<LogName, "writer" | "last"> =>
   parse({ name, bytes: 0, modified: new Date(0) });
 
 function parse(object: StoredObject): LogName {
-  const [time = "", writer = "", first, last = first, until] = object.name.slice(logPrefix.length).split("-");
+  const [time = "", writer = "", first, last = first, until, id = ""] = object.name.slice(logPrefix.length).split("-");
+  const generation = id.length > randomDigits ? Number.parseInt(id.slice(0, generationDigits), 16) : 0;
+  const isRewrittenSingle = generation > 0 && until === time && first === last;
   return {
     ...object,
     writer,
     shard: shardOfId(writer),
     first: Number(first),
     last: Number(last),
-    isMerged: until !== undefined,
+    isMerged: until !== undefined && !isRewrittenSingle,
+    generation,
     from: Number(timeOf(time)),
     until: Number(timeOf(until ?? time)),
   };
@@ -69,19 +88,37 @@ export async function listLog(store: Pick<Store, "list">, from?: number): Promis
   const listed = await listOwn(store, logPrefix, after).catch(unlessWithheld);
   if (listed === undefined) return { objects: [], covered: [], isWithheld: true };
   const all = listed.map(parse);
-  const covered: { readonly object: LogName; readonly by: LogName }[] = [];
-  const isCovered = new Set<LogName>();
-  for (const own of Map.groupBy(all, ({ writer }) => writer).values()) {
+  const rewritten = findRewritten(all);
+  const merged = findMerged(all.filter((object) => !rewritten.has(object)));
+  const replacements = new Map(merged);
+  for (const [object, newest] of rewritten) replacements.set(object, merged.get(newest) ?? newest);
+  return {
+    objects: all.filter((object) => !replacements.has(object)),
+    covered: [...replacements].map(([object, by]) => ({ object, by })),
+  };
+}
+
+/** Maps each older generation to the newest one. Names break a tie, so that concurrent runs keep the same object. */
+function findRewritten(objects: readonly LogName[]): ReadonlyMap<LogName, LogName> {
+  if (objects.every(({ generation }) => generation === 0)) return new Map();
+  const pairs = [...Map.groupBy(objects, rangeName).values()].flatMap((generations) => {
+    const [newest, ...older] = generations.sort((a, b) => b.generation - a.generation || (a.name < b.name ? 1 : -1));
+    return newest?.generation ? older.map((object) => [object, newest] as const) : [];
+  });
+  return new Map(pairs);
+}
+
+/** Maps each small object that a merged one contains to that one. */
+function findMerged(objects: readonly LogName[]): ReadonlyMap<LogName, LogName> {
+  const merged = new Map<LogName, LogName>();
+  for (const ofWriter of Map.groupBy(objects, ({ writer }) => writer).values()) {
     let by: LogName | undefined;
-    for (const object of own.sort((a, b) => a.first - b.first || Number(b.isMerged) - Number(a.isMerged))) {
+    for (const object of ofWriter.sort((a, b) => a.first - b.first || Number(b.isMerged) - Number(a.isMerged))) {
       if (object.isMerged) by = by && by.last > object.last ? by : object;
-      else if (by && object.last <= by.last) {
-        covered.push({ object, by });
-        isCovered.add(object);
-      }
+      else if (by && object.last <= by.last) merged.set(object, by);
     }
   }
-  return { objects: all.filter((one) => !isCovered.has(one)), covered };
+  return merged;
 }
 
 /** What the log holds. The times are those of its first and last object; RFC 3339. */

@@ -10,13 +10,24 @@ import { ObjectReader, ObjectWriter } from "../packs/sealed-object.ts";
 import type { KeyedHash } from "../snapshots/keyed-hash.ts";
 import type { Segment } from "../snapshots/stream-record.ts";
 import type { Store, StoredObject } from "../store/store.ts";
-import type { Change } from "./change.ts";
+import type { Change, ExpiredChanges } from "./change.ts";
 
 /** A segment that has no place yet. */
 export interface LogSegment extends Omit<Segment, "pack" | "offset" | "length"> {
   readonly content: Uint8Array;
   /** `content` is the output of `compressNow`. */
   readonly isCompressed?: true;
+}
+
+/** The index of a log object. */
+export interface LogIndex {
+  readonly changes: readonly Change[];
+  readonly expired: readonly ExpiredChanges[];
+}
+
+interface LogSource {
+  readonly store: Pick<Store, "get">;
+  readonly keyRing: Keys;
 }
 
 type Keys = Pick<KeyRing, "keys">;
@@ -35,6 +46,7 @@ export async function sealLog(
   keyRing: Pick<KeyRing, "current">,
   name: string,
   changes: readonly Change<LogSegment>[],
+  expired: readonly ExpiredChanges[] = [],
 ): Promise<Buffer> {
   const keys = await keyRing.current();
   const messages = await ObjectWriter.begin(name, keys.messages[0] as KeyPair);
@@ -57,17 +69,20 @@ export async function sealLog(
     });
   }
   const index = await ObjectWriter.begin(name, keys.catalogue[0] as KeyPair);
-  index.add(await compress(Buffer.from(JSON.stringify({ format: "relight-log", formatVersion: 1, changes: stored }))));
+  const content = { format: "relight-log", formatVersion: 1, changes: stored, ...(expired.length > 0 && { expired }) };
+  index.add(await compress(Buffer.from(JSON.stringify(content))));
   const length = Buffer.alloc(lengthBytes);
   length.writeUInt32LE(index.bytes);
   return messages.finish(index.finish(), length);
 }
 
 /** Reads the changes of a log object. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY and the store's errors. */
-export async function readLog(
-  { store, keyRing }: { readonly store: Pick<Store, "get">; readonly keyRing: Keys },
-  { name, bytes }: StoredObject,
-): Promise<readonly Change[]> {
+export async function readLog(source: LogSource, object: StoredObject): Promise<readonly Change[]> {
+  return (await readLogIndex(source, object)).changes;
+}
+
+/** Throws what {@link readLog} throws. */
+export async function readLogIndex({ store, keyRing }: LogSource, { name, bytes }: StoredObject): Promise<LogIndex> {
   const damaged = (what = "is damaged"): RelightError =>
     new RelightError("REPOSITORY_DAMAGED", `${name} ${what}`, { context: { name } });
   const readEnd = async (length: number): Promise<Buffer> =>
@@ -82,14 +97,16 @@ export async function readLog(
   const stored = JSON.parse((await index.read(index.start, sealed.subarray(index.start))).toString()) as {
     readonly formatVersion: number;
     readonly changes: readonly Change[];
+    readonly expired?: readonly ExpiredChanges[];
   };
   if (stored.formatVersion !== 1) throw damaged("was written by a newer release");
-  return stored.changes.map(({ segments, came, seen, ...change }) => ({
+  const changes = stored.changes.map(({ segments, came, seen, ...change }) => ({
     ...change,
     came: fromText(came),
     seen: seen && { ...seen, gone: fromText(seen.gone) },
     segments: segments.map((segment) => ({ ...segment, pack: name })),
   }));
+  return { changes, expired: stored.expired ?? [] };
 }
 
 /** After a failure the object may be there all the same. Nobody else uses its name. Throws the store's errors. */

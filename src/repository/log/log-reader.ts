@@ -10,9 +10,10 @@ import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../snapshots/stream-record.ts";
 import { isWithheld, type Store } from "../store/store.ts";
 import { continuation, followedRecord, timeOfState } from "./chains.ts";
-import { type Change, marginMs, type SeenChange } from "./change.ts";
+import { type Change, type ExpiredChanges, marginMs, type SeenChange } from "./change.ts";
+import { type HolderCheck, holderCheck } from "./holders.ts";
 import { type LogName, listLog, logBegins, logPrefix } from "./log-names.ts";
-import { readLog } from "./log-object.ts";
+import { type LogIndex, readLogIndex } from "./log-object.ts";
 
 /** What the log needs of its repository. */
 export interface LogRepository {
@@ -29,6 +30,9 @@ export interface LogPart {
   readonly chains: ReadonlyMap<string, readonly (readonly Change[])[]>;
   /** The names of the objects that cannot be read. */
   readonly damaged: readonly string[];
+  /** What retention has removed from these objects, by "ACCOUNT/STREAM". */
+  readonly expired: ReadonlyMap<string, readonly ExpiredChanges[]>;
+  readonly isHeld: HolderCheck;
 }
 
 const atOnce = 16;
@@ -52,7 +56,7 @@ export function followedEntry(base: StreamEntry, change: SeenChange): StreamEntr
 export class LogReader {
   readonly #repository: LogRepository;
   /** The changes of the objects that were needed last. No object changes. */
-  readonly #known = new Map<string, { readonly changes: readonly Change[]; usedAt: number }>();
+  readonly #known = new Map<string, { readonly index: LogIndex; usedAt: number }>();
   #recent: { readonly chains: ReadonlyMap<string, readonly Change[]>; readonly at: number }[] = [];
   #begins: { readonly ms: number | undefined; readonly at: number } | undefined;
   /** The streams of a moment mostly need the same snapshot. */
@@ -71,9 +75,14 @@ export class LogReader {
 
   /** Throws OBJECT_MISSING and REPOSITORY_DAMAGED too. */
   async changesIn(object: LogName): Promise<readonly Change[]> {
-    const changes = this.#known.get(object.name)?.changes ?? (await readLog(this.#repository, object));
-    this.#known.set(object.name, { changes, usedAt: systemClock.monotonic() });
-    return changes;
+    return (await this.indexOf(object)).changes;
+  }
+
+  /** Throws OBJECT_MISSING and REPOSITORY_DAMAGED too. */
+  async indexOf(object: LogName): Promise<LogIndex> {
+    const index = this.#known.get(object.name)?.index ?? (await readLogIndex(this.#repository, object));
+    this.#known.set(object.name, { index, usedAt: systemClock.monotonic() });
+    return index;
   }
 
   /** Reads the objects that `isWanted` selects. `from`: none of them begins before this time, in ms. */
@@ -82,10 +91,13 @@ export class LogReader {
       const { objects, isWithheld: isClosed } = await listLog(this.#repository.store, from);
       const byChain = new Map<string, Map<number, Change>>();
       const damaged: string[] = isClosed ? [logPrefix] : [];
+      const expired: ExpiredChanges[] = [];
       const began = systemClock.monotonic();
       await inParallel(objects.filter(isWanted), atOnce, async (object) => {
         try {
-          for (const change of await this.changesIn(object)) {
+          const index = await this.indexOf(object);
+          expired.push(...index.expired);
+          for (const change of index.changes) {
             byChain.set(change.chain, (byChain.get(change.chain) ?? new Map()).set(change.number, change));
           }
         } catch (error) {
@@ -99,7 +111,12 @@ export class LogReader {
       );
       this.#recent = [{ chains, at: began }, ...this.#recent.slice(0, 1)];
       const ofStreams = Map.groupBy(chains.values(), ([first]) => keyOf(first as Change));
-      return { chains: ofStreams, damaged: damaged.sort() };
+      return {
+        chains: ofStreams,
+        damaged: damaged.sort(),
+        expired: Map.groupBy(expired, keyOf),
+        isHeld: holderCheck(this.#repository),
+      };
     });
   }
 
@@ -137,7 +154,9 @@ export class LogReader {
     for (const id of ids) {
       if (this.#holder?.id !== id)
         this.#holder = await this.#repository.readSnapshot({ id, name: `snapshots/${id}`, time: new Date(0) });
-      const { streams } = this.#holder;
+      const { streams, expired = [] } = this.#holder;
+      if (expired.some((name) => keyOf(name) === keyOf(record)))
+        throw new RelightError("OBJECT_MISSING", `the backup of ${keyOf(record)} in snapshot ${id} has expired`);
       const entry = streams.find((one) => keyOf(one) === keyOf(record));
       if (!entry) throw new RelightError("REPOSITORY_DAMAGED", `snapshot ${id} lacks ${keyOf(record)}`);
       held.set(id, (await this.#repository.readRecord(entry.record)).segments);

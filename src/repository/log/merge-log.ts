@@ -8,7 +8,7 @@ import { deleteSpare } from "../store/deletions.ts";
 import { type Change, isOutrun } from "./change.ts";
 import { heldChains } from "./held-chains.ts";
 import { type LogName, listLog, mergedName } from "./log-names.ts";
-import { loadChanges, putLog, sealLog } from "./log-object.ts";
+import { type LogIndex, loadChanges, putLog, sealLog } from "./log-object.ts";
 
 /** A reader may have just chosen the objects that a merged one replaces. */
 const graceMs = 60_000;
@@ -20,9 +20,8 @@ const atOnce = 8;
 /** A write-only key leaves the objects whose messages it would have to move. It need not read them again each time. */
 const triedUntil = new WeakMap<Repository, number>();
 
-interface ReadObject {
+interface ReadObject extends LogIndex {
   readonly object: LogName;
-  readonly changes: readonly Change[];
 }
 
 /**
@@ -60,7 +59,7 @@ export async function mergeLog(
         own.sort((a, b) => a.first - b.first),
         atOnce,
         async (object) => {
-          return { object, changes: await repository.log.changesIn(object).catch(unlessUnreadable) };
+          return { object, ...(await repository.log.indexOf(object).catch(unlessUnreadable)) };
         },
       ),
     );
@@ -83,7 +82,8 @@ export async function mergeLog(
       const loaded = await loadChanges(repository, changes).catch(unlessUnreadable);
       const [first, last] = [group[0], group.at(-1)].map((one) => one?.object) as [LogName, LogName];
       const name = mergedName(first, last, Number(timeOf(snapshot.id)));
-      if (loaded) await putLog(store, name, await sealLog(repository.keyRing, name, loaded));
+      const expired = group.flatMap((part) => part.expired);
+      if (loaded) await putLog(store, name, await sealLog(repository.keyRing, name, loaded, expired));
     }
   }
   if (!repository.readsMessages) triedUntil.set(repository, Date.parse(snapshot.started) - graceMs);

@@ -8,17 +8,22 @@ import { expireBackups } from "./expire-backups.ts";
 import { type ForgetDecision, planRetention, type RetentionPlan } from "./plan-retention.ts";
 import { checkPolicy, type ForgetPolicy, isPerStream } from "./policy.ts";
 import { type RetentionState, readRetentionState } from "./retention-facts.ts";
+import { LogTrim, type LogTrimResult } from "./trim-log.ts";
 import { noteUnwanted } from "./unwanted.ts";
 
 export type { ForgetPolicy };
 
 export interface ForgetOptions {
   readonly dryRun?: boolean | undefined;
+  /** One run rewrites about this much of the log at most. */
+  readonly maxRewriteBytes?: number | undefined;
 }
 
 export interface ForgetResult extends RetentionPlan {
   /** This run locks earlier releases out of the site, or would do so. */
   readonly changesFormat: boolean;
+  /** What a policy per stream has removed from log objects that other streams still need, and what is left. */
+  readonly log: LogTrimResult;
 }
 
 interface Decided {
@@ -35,14 +40,15 @@ interface Decided {
 export async function forgetBackups(
   catalogue: Catalogue | Repository,
   policy: ForgetPolicy,
-  { dryRun = false }: ForgetOptions = {},
+  { dryRun = false, maxRewriteBytes }: ForgetOptions = {},
 ): Promise<ForgetResult> {
   checkPolicy(policy);
   if (!dryRun) await removeTruncatedObjects(catalogue);
   const wanted = await decide(catalogue, policy);
-  const needsMarker = needsPerStreamFormat(wanted, policy);
+  const logTrim = await LogTrim.prepare(catalogue, wanted.state, { policy, maxRewriteBytes });
+  const needsMarker = needsPerStreamFormat(wanted, policy) || logTrim.planned.rewritten > 0;
   const changesFormat = needsMarker && !catalogue.timeline?.expiry.isPerStream;
-  if (dryRun) return { ...wanted.plan, changesFormat };
+  if (dryRun) return { ...wanted.plan, changesFormat, log: logTrim.planned };
   if (needsMarker) await catalogue.enablePerStreamRetention();
   const keptLog = (await Array.fromAsync(wanted.state.expiredLog, (own) => deleteInTurn(catalogue, own))).flat();
   // What is left of the log still builds on its snapshots.
@@ -61,7 +67,8 @@ export async function forgetBackups(
   const snapshots = wanted.plan.snapshots.map((decision) =>
     locked.has(decision) ? { ...decision, reasons: ["locked by the store"] } : decision,
   );
-  return { snapshots, streams: possible.plan.streams, changesFormat };
+  const log = await logTrim.apply({ isLocked: keptLog.length > 0 });
+  return { snapshots, streams: possible.plan.streams, changesFormat, log };
 }
 
 /** {@link forgetBackups} for callers that need only the snapshots. */
