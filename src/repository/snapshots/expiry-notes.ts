@@ -7,8 +7,8 @@ import { type BackupSet, decodeBackupSet, ExpiredBackups, encodeBackupSet } from
 
 /** Releases up to 1.2.0 take this object for the newest snapshot, fail to parse it, and quote its text. */
 export const perStreamMarker = "snapshots/99991231T235959.999Z-00000000";
-/** `JSON.parse` quotes a text of up to 40 characters in full. */
-export const perStreamMarkerText = "Upgrade Relight: retention per stream";
+/** `JSON.parse` quotes a text of up to 20 characters in full. */
+export const perStreamMarkerText = "Upgrade Relight";
 
 export const expiryNotePrefix = "snapshots/expired-";
 
