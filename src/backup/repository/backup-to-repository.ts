@@ -15,6 +15,7 @@ import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapsho
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { countText } from "../../text/text.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
 import { newTurns, type StreamInRun } from "./account-backup.ts";
@@ -241,8 +242,15 @@ async function storeAndCommit(
   const expectedDeletions = deletions.confirmed;
   const missingKeys = new Set(missing.map(keyOf));
   const released = [...deletedCopies, ...expectedDeletions.filter((entry) => missingKeys.has(keyOf(entry)))];
-  for (const { account, stream, takenAt } of released)
-    await writeRelease(repository, { account, stream, until: takenAt });
+  await inParallel(released, 16, (entry) => {
+    const isExpectedDeletion = !deletedCopies.includes(entry) || undefined;
+    return writeRelease(repository, {
+      account: entry.account,
+      stream: entry.stream,
+      until: entry.takenAt,
+      isExpectedDeletion,
+    });
+  });
   const unlisted = done.flatMap((one) => one.unlisted ?? []);
   const ofRest = {
     known: run.known,

@@ -1,5 +1,6 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { safetyHoldDays } from "../../repository/retention/holds.ts";
 import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { orderResultLines } from "../../restore/merge/report/consumer-lines.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
@@ -36,5 +37,9 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
     );
   for (const { safety } of done) if (safety) printText(`  A stream as it was is in ${safety}\n`);
   if (done.some(({ safetySnapshot }) => safetySnapshot))
-    printText(suggest(hintWith`  The streams as they were are in held snapshots: ${suggested`relight snapshots`}\n`));
+    printText(
+      suggest(
+        hintWith`  The previous states are kept for ${String(safetyHoldDays)} days, in held snapshots: ${suggested`relight snapshots`}\n`,
+      ),
+    );
 }

@@ -2,6 +2,7 @@ import type { ConfigurationRestoreResult } from "../../account/restore-configura
 import type { UpdateResult } from "../../account/update-streams.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { safetyHoldEnd } from "../../repository/retention/holds.ts";
 import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../restore/merge/report/merge-report.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
@@ -11,7 +12,7 @@ import { tailLines } from "../../restore/plan/plan-tail.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
-import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
+import { countText, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";
 import { suggest, suggestFor } from "./suggest.ts";
@@ -103,7 +104,10 @@ function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestor
 }
 
 function printRelease(snapshot: string | undefined): void {
-  if (snapshot) printText(suggest(hintWith`  When you no longer need it: ${suggested`relight release ${snapshot}`}\n`));
+  if (!snapshot) return;
+  printText(`  The snapshot is kept until ${timeText(safetyHoldEnd(snapshot))}.\n`);
+  printText(suggest(hintWith`  To keep it longer: ${suggested`relight hold ${snapshot}`}\n`));
+  printText(suggest(hintWith`  When you no longer need it: ${suggested`relight release ${snapshot}`}\n`));
 }
 
 function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {

@@ -8,6 +8,7 @@ import { expireBackups } from "./expire-backups.ts";
 import { type ForgetDecision, planRetention, type RetentionPlan } from "./plan-retention.ts";
 import { checkPolicy, type ForgetPolicy, isPerStream } from "./policy.ts";
 import { type RetentionState, readRetentionState } from "./retention-facts.ts";
+import { deleteSpentNotes } from "./spent-notes.ts";
 import { LogTrim, type LogTrimResult } from "./trim-log.ts";
 import { noteUnwanted } from "./unwanted.ts";
 
@@ -64,6 +65,7 @@ export async function forgetBackups(
   if (isPerStream(policy)) await expireBackups(catalogue, possible.state, { plan: possible.plan, deleted });
   const names = [...keptLog, ...[...locked].map(({ snapshot }) => snapshot.name)];
   await noteUnwanted(catalogue, { names, by: policy.only || policy.streams ? "person" : "policy" });
+  await deleteSpentNotes(catalogue, possible.state);
   const snapshots = wanted.plan.snapshots.map((decision) =>
     locked.has(decision) ? { ...decision, reasons: ["locked by the store"] } : decision,
   );

@@ -9,7 +9,7 @@ import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { ExpiredBackups } from "../snapshots/expired-backups.ts";
 import { readLastBackups } from "../snapshots/last-backups.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "../snapshots/latest-entries.ts";
-import { isReleased, readReleases } from "../snapshots/releases.ts";
+import { isReleased, type Release, readReleases } from "../snapshots/releases.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
@@ -26,6 +26,7 @@ export interface RetentionState extends RetentionFacts {
   /** The names and the content of the expiry notes, as of the listing of `snapshots`. */
   readonly expiryNotes: readonly string[];
   readonly expiredBackups: ExpiredBackups;
+  readonly releases: readonly Release[];
 }
 
 /** Reads what `planRetention` needs. Throws the store's errors, and OBJECT_MISSING if a snapshot is deleted meanwhile. */
@@ -73,6 +74,7 @@ export async function readRetentionState(
     followed: new Map([...logPlans].map(([momentsMs, { needed }]) => [momentsMs, needed])),
     expiredLog: logPlans.get(Math.max(...logPlans.keys()))?.expired ?? [],
     lastEntries,
+    releases,
     expiryNotes,
     expiredBackups,
   };

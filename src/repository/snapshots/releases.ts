@@ -15,6 +15,10 @@ export interface Release {
   readonly until: string;
   /** When it was written, by the store's clock; RFC 3339. It is not stored. */
   readonly writtenAt?: string;
+  /** The name of its object. It is not stored. */
+  readonly name?: string;
+  /** A backup wrote it, because the stream was deleted as expected. */
+  readonly isExpectedDeletion?: true | undefined;
 }
 
 const prefix = "snapshots/release-";
@@ -27,7 +31,7 @@ export async function readReleases(
     try {
       const release = (await catalogue.readNote(name)) as Release;
       const until = catalogue.timeline?.corrections.ofTime(release.until) ?? release.until;
-      return { ...release, until, writtenAt: modified.toISOString() };
+      return { ...release, until, name, writtenAt: modified.toISOString() };
     } catch (error) {
       // A release that cannot be read only keeps a backup for longer.
       if (isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING") || isWithheld(error)) return [];

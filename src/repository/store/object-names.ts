@@ -13,6 +13,7 @@ const ownNames = new RegExp(
     "(?:packs|attachments)/[0-9a-f]{32}",
     String.raw`packs/trimmed-[0-9a-f]{32}-\d{6}-[0-9a-f]{8}`,
     `snapshots/(?:hold-)?${snapshot}`,
+    `snapshots/hold-${snapshot}-manual`,
     "snapshots/(?:prune|pending|pending-copy|release|unwanted|expired)-[0-9a-f]{16}(?:-withdrawn)?",
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
     `sites/${snapshot}`,

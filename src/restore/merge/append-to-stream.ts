@@ -2,7 +2,7 @@ import { asRelightError, isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import { holdSnapshot } from "../../repository/retention/holds.ts";
+import { placeSafetyHold } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
@@ -80,8 +80,8 @@ async function saveBeforeAppend(
   if (!repository || repository.store.asOf || !hasLimits(config)) return {};
   try {
     const live = [await session.api.streamInfo(config.name)];
-    const { id } = await takeSafetySnapshot(repository, session, live, { tool, signal: context.signal });
-    return { snapshot: await holdSnapshot(repository, id) };
+    const { id, entries } = await takeSafetySnapshot(repository, session, live, { tool, signal: context.signal });
+    return { snapshot: await placeSafetyHold(repository, id, entries.values()) };
   } catch (error) {
     if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) throw error;
     return { notes: [`the live stream was not backed up first: ${error.message}`] };

@@ -16,7 +16,7 @@ import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
-import { heldSnapshots } from "../../repository/retention/holds.ts";
+import { readHolds } from "../../repository/retention/holds.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
@@ -83,7 +83,11 @@ for (const [version, isCluster] of testedCases<readonly [string, boolean]>(
         { name: "late", from: "live", gets: 0, twice: 0 },
       ]);
       const held = result.status === "restored" && result.done.safetySnapshot;
-      assert.deepEqual([...(await heldSnapshots(scene.repository))], [held]);
+      const holds = await readHolds(scene.repository);
+      assert.deepEqual(
+        holds.map(({ snapshot, streams }) => [snapshot, streams?.length]),
+        [[held, 1]],
+      );
       assert.equal((await scene.undo()).status, "skipped");
     });
 

@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
-import { holdSnapshot } from "../../repository/retention/holds.ts";
+import { placeSafetyHold } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
@@ -47,8 +47,10 @@ export class BucketWrites implements Work {
     const repository = this.#repository;
     if (repository && this.#buckets.length > 0) {
       const saving = takeSafetySnapshot(repository, session, await this.#live(), { tool, signal });
-      const { id } = await saving.catch((error: unknown) => Promise.reject(withReadOnlyHint(known(error, signal))));
-      this.#snapshot = await holdSnapshot(repository, id);
+      const { id, entries } = await saving.catch((error: unknown) =>
+        Promise.reject(withReadOnlyHint(known(error, signal))),
+      );
+      this.#snapshot = await placeSafetyHold(repository, id, entries.values());
     } else if (options.repository) {
       for (const saved of await inDirectories(session, { tool, place }).save(context, await this.#live(), {})) {
         this.#directories.set(saved.source.stream, saved.place);

@@ -1,6 +1,8 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { safetyHoldEnd } from "../../repository/retention/holds.ts";
+import { timeText } from "../../text/text.ts";
 import type { SiteComparison } from "./compare-site.ts";
 import { each, type Finding } from "./left-out.ts";
 import type { PlannedSite } from "./plan-site.ts";
@@ -70,7 +72,8 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
     ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
       if (id === undefined) return [];
       const hint = `When you no longer need it: ${shellCommand`relight release ${id}`}`;
-      return { code: "held", about: name, text: `the held snapshot ${id} has it as it was before the merge`, hint };
+      const text = `the held snapshot ${id} keeps its state from before the merge until ${timeText(safetyHoldEnd(id))}`;
+      return { code: "held", about: name, text, hint };
     }),
   ]);
 }

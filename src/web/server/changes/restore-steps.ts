@@ -1,10 +1,11 @@
 import { Flag } from "../../../hints/flag.ts";
+import { safetyHoldEnd } from "../../../repository/retention/holds.ts";
 import { keysPlanText, keysResultText } from "../../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
 import { entryWord, type KeysPlan } from "../../../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
-import { countText, shortNameList } from "../../../text/text.ts";
+import { countText, shortNameList, timeText } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 
 const linesOf = (text: string): readonly string[] =>
@@ -104,12 +105,14 @@ export const resultLines = (sentences: readonly string[]): string =>
 /** What a restore did, in some sentences. Pure. */
 export function resultText(done: ExecutedRestore): string {
   const { plan, info, outcome, safetySnapshot } = done;
-  if (plan.keys && done.keys) return resultLines(linesOf(keysResultText(plan.keys, done.keys, done)));
-  if (plan.merge) return resultLines(linesOf(mergeResultText(done, plan.merge, true)));
+  const expiry = safetySnapshot ? [`The held snapshot is kept until ${timeText(safetyHoldEnd(safetySnapshot))}.`] : [];
+  if (plan.keys && done.keys) return resultLines([...linesOf(keysResultText(plan.keys, done.keys, done)), ...expiry]);
+  if (plan.merge) return resultLines([...linesOf(mergeResultText(done, plan.merge, true)), ...expiry]);
   const { messages } = info.state;
   return resultLines([
     `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
     ...(safetySnapshot ? [`The stream that was replaced is in the held snapshot ${safetySnapshot}.`] : []),
+    ...expiry,
     ...(outcome.faults ?? []).map(({ text, hint }) => `Wrong: ${text}. ${hint}`),
     ...outcome.notes.map((note) => `Note: ${note}.`),
   ]);
