@@ -158,8 +158,15 @@ export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes" | "lo
     readonly held_snapshots: readonly string[];
   };
   /** The largest first. */
-  readonly streams: readonly (Omit<RepositoryStats["streams"][number], "storedBytes" | "deleted"> & {
+  readonly streams: readonly (Pick<RepositoryStats["streams"][number], "stream" | "messages" | "bytes"> & {
+    /** The size of its messages in the packs. */
     readonly stored_bytes: number;
+    /** The size of its messages in the followers' log. */
+    readonly log_bytes?: number;
+    /** Both, plus its records and index pages. */
+    readonly total_bytes?: number;
+    /** What its backups of the last 7 days have added per day. */
+    readonly daily_growth_bytes?: number;
     /** How many of its messages are deleted on the server, and still stored. */
     readonly deleted?: number;
   })[];
@@ -185,7 +192,13 @@ export function statsJson({ snapshots, streams, added, deleted, ...stats }: Repo
       held_snapshots: deleted.heldSnapshots,
     },
     ...(stats.log && { log: stats.log }),
-    streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
+    streams: streams.map(({ storedBytes, logBytes, totalBytes, dailyGrowthBytes, ...stream }) => ({
+      ...stream,
+      stored_bytes: storedBytes,
+      log_bytes: logBytes,
+      total_bytes: totalBytes,
+      daily_growth_bytes: dailyGrowthBytes,
+    })),
   };
 }
 

@@ -1,11 +1,12 @@
 import type { RaisedAlarm } from "../maintenance/overview/alarm.ts";
 import type { ReplicaCheck } from "../maintenance/overview/replicas-report.ts";
 import type { OverviewDocument, PageState, SessionDocument, StreamRow } from "../web/server/api.ts";
+import type { HoldsJson } from "./holds-json.ts";
 
 /** What the page's first view shows, and what the agent knows of replicas. */
 export type Status = Omit<OverviewDocument, keyof SessionDocument> & { readonly replicas?: readonly ReplicaCheck[] };
 
-export interface StatusJson {
+export interface StatusJson extends HoldsJson {
   /** "late": something is due, and nothing is lost. "wrong": something is lost, or more may be than was promised. */
   readonly state: PageState;
   /** By the clock of the repository's store; RFC 3339. */

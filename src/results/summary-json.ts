@@ -14,7 +14,7 @@ import type { KeptSite } from "../maintenance/sites/keep-site.ts";
 import type { SiteRow } from "../maintenance/sites/list-sites.ts";
 import type { MovedSite } from "../maintenance/sites/move-site.ts";
 import type { PruneResult } from "../repository/retention/prune.ts";
-import type { Snapshot, Unexpected } from "../repository/snapshots/snapshot.ts";
+import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
 import type { Accident } from "../restore/choose/accident.ts";
@@ -26,6 +26,7 @@ import type { Change } from "../web/server/changes/change-log.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from "./edit-result-json.ts";
 import { type ErrorJson, errorJson } from "./error-json.ts";
+import type { HoldsJson } from "./holds-json.ts";
 import type { WithLossReport } from "./loss-report-json.ts";
 import type {
   CopiedSnapshotJson,
@@ -44,6 +45,7 @@ import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-jso
 import type { SalvageJson } from "./salvage-json.ts";
 import type { NamesJson, SiteJson } from "./site-json.ts";
 import type { RestoredSiteJson } from "./site-restore-json.ts";
+import type { ListedSnapshotJson } from "./snapshots-json.ts";
 import type { StatusJson } from "./status-json.ts";
 
 /** What the summary of each command says, beside the fields that all summaries have. */
@@ -122,22 +124,11 @@ interface Summaries {
       | { readonly dry_run: true }
     );
   snapshots: Losses &
+    HoldsJson &
     LateShardsJson &
     Restores & {
       /** Oldest first. `differing` names the streams whose backup differs from what the server had. */
-      readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
-        /** The site that it is from. */
-        readonly site?: string | undefined;
-        /** True if it is of other servers, and no part of the site's history. Its id restores it. */
-        readonly set_aside?: boolean | undefined;
-        /** Such as "2/4", if it has only the streams of that shard. */
-        readonly shard?: string | undefined;
-        readonly streams: number;
-        /** Only of streams that were named. */
-        readonly messages?: number | undefined;
-        readonly added_bytes: number;
-        readonly differing: readonly string[];
-      })[];
+      readonly snapshots: readonly ListedSnapshotJson[];
       /** Ids of the snapshots that cannot be read. */
       readonly damaged: readonly string[];
       /** What followers have stored between the snapshots. */

@@ -22,7 +22,7 @@ export function registerRepositoryStats(parent: Command): void {
       .summary("show what a repository holds, and how it grows")
       .description(
         "Shows the original and stored size of the snapshots, the repository's growth, the space that a prune would free, the\n" +
-          "largest streams, and how many deleted messages are still stored. The messages themselves are not read.",
+          "size and daily growth of the largest streams, and how many deleted messages are still stored. The messages themselves are not read.",
       )
       .addOption(flagOption("limit", "show this many streams").default(10))
       .addOption(jsonOption("one JSON document on stdout, with all streams")),
@@ -96,8 +96,18 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
       ],
     ],
   ]);
-  const rows = streams.slice(0, limit).map((one) => {
-    return [one.stream, groupDigits(one.messages), formatBytes(one.bytes), formatBytes(one.storedBytes)];
-  });
-  return `${overview}\n${renderTable(["Largest Streams", "Messages", "Bytes", "Stored"], rows)}`;
+  return `${overview}\n${renderStreams(streams, limit)}`;
+}
+
+function renderStreams(streams: RepositoryStats["streams"], limit: number): string {
+  const rowOf = (name: string, group: RepositoryStats["streams"]): readonly string[] => {
+    const sum = (field: "messages" | "bytes" | "totalBytes" | "dailyGrowthBytes"): number =>
+      group.reduce((total, stream) => total + stream[field], 0);
+    const sizes = [sum("bytes"), sum("totalBytes"), sum("dailyGrowthBytes")].map(formatBytes);
+    return [name, groupDigits(sum("messages")), ...sizes];
+  };
+  const rows = streams.slice(0, limit).map((stream) => rowOf(stream.stream, [stream]));
+  const rest = streams.slice(limit);
+  if (rest.length > 0) rows.push(rowOf(countText(rest.length, "other stream"), rest));
+  return renderTable(["Largest Streams", "Messages", { title: "Bytes", dropOrder: 1 }, "Stored", "Daily Growth"], rows);
 }

@@ -5,7 +5,9 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { notCheckedText, replicaChecks } from "../../maintenance/overview/replica-checks.ts";
+import type { Hold } from "../../repository/retention/holds.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
+import { holdJson } from "../../results/holds-json.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
 import type { Context } from "../../system/context.ts";
 import { countText, foldByCause, shortNameList, timeText } from "../../text/text.ts";
@@ -16,6 +18,7 @@ import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from 
 import { jsonOption } from "../options/shared-options.ts";
 import { siteNameOf } from "../options/site-choice.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
+import { summarizeHolds } from "../output/holds-report.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { printSiteHeading } from "../output/site-notices.ts";
@@ -58,6 +61,7 @@ export function registerStatus(parent: Command): void {
         }
         const { RepositoryView } = await import("../../agent/repository-view.ts");
         const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
+        const { readHolds } = await import("../../repository/retention/holds.ts");
         const { sites, areMany, showsNames } = await sitesToShow(context, flags);
         return await Array.fromAsync(sites, async (repository) => {
           const site = showsNames ? repository.site.name : undefined;
@@ -81,6 +85,7 @@ export function registerStatus(parent: Command): void {
             site,
             areMany,
             status: { ...status, replicas: replicaChecks(facts) },
+            holds: await readHolds(repository, now),
             isRetired: facts.standing?.retired !== undefined,
           };
         });
@@ -104,6 +109,7 @@ interface SiteStatus {
   readonly site: string | undefined;
   readonly areMany: boolean;
   readonly status: Status;
+  readonly holds: readonly Hold[];
   readonly isRetired: boolean;
 }
 
@@ -118,18 +124,18 @@ const worstOf = (sites: readonly SiteStatus[]): SiteStatus =>
 const renderer: Renderer<readonly SiteStatus[]> = {
   text: (sites) => {
     const questions = new Set<string>();
-    for (const [index, { site, areMany, status }] of sites.entries()) {
+    for (const [index, { site, areMany, status, holds }] of sites.entries()) {
       if (site !== undefined && areMany) printSiteHeading(site, index);
       // Both sides of a claim have its alarm.
-      printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) });
+      printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) }, holds);
       if (status.alarms.some(({ id }) => questions.has(id))) printText("The question and its answers are above.\n");
       for (const { id, kind } of status.alarms) if (kind === "site") questions.add(id);
     }
   },
   json: (sites, exitCode) => {
-    const { site, status } = worstOf(sites);
+    const { site, status, holds } = worstOf(sites);
     const all = sites.length > 1 ? sites.map((one) => ({ site: one.site ?? "", state: one.status.state })) : undefined;
-    printSummary("status", exitCode, { ...statusJson(status), site, sites: all });
+    printSummary("status", exitCode, { ...statusJson(status), holds: holds.map(holdJson), site, sites: all });
   },
 };
 
@@ -138,7 +144,7 @@ const mostShown = 10;
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
 
-function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: Status): void {
+function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: Status, holds: readonly Hold[]): void {
   const problems = [...Map.groupBy(alarms, ({ id, incident = id }) => incident).values()].flatMap((group) =>
     group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
   );
@@ -161,6 +167,8 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
   for (const { text } of copies) printText(`${text}\n`);
   const notChecked = notCheckedText(replicas);
   if (notChecked) printText(`${notChecked}\n`);
+  if (holds.length > 0)
+    printText(suggest(hintWith`${summarizeHolds(holds)} For details: ${suggested`relight snapshots`}\n`));
   for (const one of others.slice(0, mostShown))
     printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
   if (others.length > mostShown)

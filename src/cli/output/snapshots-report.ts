@@ -6,10 +6,13 @@ import type { OfSite } from "../../repository/repository.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
+import { holdJson } from "../../results/holds-json.ts";
 import { lateShardsJson, restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
+import { listedSnapshotJson } from "../../results/snapshots-json.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
+import { renderHolds } from "./holds-report.ts";
 import { printLateShards } from "./late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "./losses.ts";
 import { printMessage, printSummary, printText } from "./print-text.ts";
@@ -39,12 +42,13 @@ export const snapshotsRenderer: Renderer<SiteLists> = {
       );
     const log = lists.length === 1 ? lists[0]?.log : undefined;
     printSummary("snapshots", exitCode, {
-      snapshots: ofAll(({ snapshots }) => snapshots.map(snapshotJson), true).sort((a, b) =>
+      snapshots: ofAll(({ snapshots }) => snapshots.map(listedSnapshotJson), true).sort((a, b) =>
         a.finished.localeCompare(b.finished),
       ),
       damaged: lists.flatMap(({ damaged }) => damaged),
       ...lateShardsJson(lists.flatMap(({ late }) => late)),
       ...(log && { log }),
+      holds: ofAll(({ holds }) => holds.map(holdJson)),
       unreleased_losses: ofAll(({ losses }) => losses.map(unreleasedLossJson)),
       restores: ofAll(({ restores }) => restores.map(restoreRecordJson)),
     });
@@ -52,31 +56,9 @@ export const snapshotsRenderer: Renderer<SiteLists> = {
   remarks: ({ lists }) => printLateShards(lists.flatMap(({ late }) => late)),
 };
 
-const snapshotJson = ({
-  id,
-  shard,
-  finished,
-  streams,
-  messages,
-  addedBytes,
-  unexpected,
-  differing,
-  isSetAside,
-}: ListedSnapshot) => ({
-  id,
-  ...(shard && { shard: shardText(shard) }),
-  finished,
-  streams,
-  messages,
-  added_bytes: addedBytes,
-  unexpected,
-  differing,
-  set_aside: isSetAside || undefined,
-});
-
 /** The store is asked only to explain an empty list. */
 async function printList(
-  { snapshots, older, damaged, log, restores, losses }: SnapshotList,
+  { snapshots, older, damaged, holds, log, restores, losses }: SnapshotList,
   store: Store,
 ): Promise<void> {
   printText(renderSnapshots(snapshots, systemClock.now()));
@@ -86,6 +68,7 @@ async function printList(
     );
   const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
   if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
+  if (holds.length > 0) printText(`\n${renderHolds(holds)}`);
   const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));
   if (log) printText(`\nFollowed changes: ${since} to ${until}.\n\`latest\` and times include them.\n`);
   printRestores(restores);
@@ -97,27 +80,18 @@ async function printList(
 
 function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
   const hasShards = snapshots.some(({ shard }) => shard);
-  const rows = snapshots.map(
-    ({ id, shard, finished, streams, messages, addedBytes, unexpected, differing, isSetAside }) => {
-      const notes = isSetAside
-        ? ["set aside"]
-        : [
-            ...new Set(unexpected.map(({ account, stream }) => (stream === "*" ? account : stream))),
-            ...differing.map((key) => `${key} differs`),
-          ];
-      const time = new Date(finished);
-      const age = `${spanText(now - time.getTime())} ago`;
-      return [
-        id,
-        ...(hasShards ? [shard ? shardText(shard) : ""] : []),
-        timeText(finished),
-        age,
-        groupDigits(messages ?? streams),
-        formatBytes(addedBytes),
-        shortCommaList(notes, 3),
-      ];
-    },
-  );
+  const rows = snapshots.map((snapshot) => {
+    const { id, shard, finished, streams, messages, addedBytes } = snapshot;
+    return [
+      id,
+      ...(hasShards ? [shard ? shardText(shard) : ""] : []),
+      timeText(finished),
+      `${spanText(now - Date.parse(finished))} ago`,
+      groupDigits(messages ?? streams),
+      formatBytes(addedBytes),
+      renderNotes(snapshot),
+    ];
+  });
   const columns = [
     "Snapshot",
     ...(hasShards ? ["Shard"] : []),
@@ -126,5 +100,21 @@ function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): str
     snapshots[0]?.messages === undefined ? "Streams" : "Messages",
     { title: "Added", dropOrder: 2 },
   ];
-  return renderTable([...columns, "Unexpected"], rows);
+  return renderTable([...columns, "Notes"], rows);
+}
+
+function renderNotes({ hold, expiredStreams, unexpected, differing, isSetAside }: ListedSnapshot): string {
+  if (isSetAside) return "set aside";
+  const listNames = (notes: ListedSnapshot["unexpected"]): string =>
+    shortCommaList([...new Set(notes.map(({ account, stream }) => (stream === "*" ? account : stream)))], 3);
+  const { failed, other } = Object.groupBy(unexpected, ({ code }) => (code === "failed" ? "failed" : "other"));
+  const differences = differing.map((key) => `${key} differs`);
+  const notes = [
+    failed && `failed: ${listNames(failed)}`,
+    other && `unexpected: ${listNames(other)}`,
+    shortCommaList(differences, 3),
+    hold && (hold.streams ? "safety hold" : "held"),
+    expiredStreams > 0 && `${groupDigits(expiredStreams)} expired`,
+  ];
+  return notes.filter(Boolean).join("; ");
 }

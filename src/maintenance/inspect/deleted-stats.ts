@@ -1,7 +1,10 @@
+import type { Change } from "../../repository/log/change.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { readLog } from "../../repository/log/log-object.ts";
+import { readTable } from "../../repository/packs/pack-objects.ts";
 import type { PiecePlace } from "../../repository/packs/pack-writer.ts";
+import { isTrimmed } from "../../repository/packs/trimmed-pack.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { heldSnapshots } from "../../repository/retention/holds.ts";
 import type { PackObject } from "../../repository/snapshots/catalogue.ts";
@@ -50,7 +53,7 @@ export class DeletedCounter {
   static async begin(
     repository: Repository,
     latest: ReadonlyMap<string, StreamEntry>,
-    signal?: AbortSignal,
+    { signal, onChange }: { readonly signal: AbortSignal | undefined; readonly onChange: (change: Change) => void },
   ): Promise<DeletedCounter> {
     const counter = new DeletedCounter(repository);
     const followed = await withFollowed(repository, latest);
@@ -65,7 +68,10 @@ export class DeletedCounter {
     const read = (object: LogName) => readLog(repository, object).catch(unlessUnreadable);
     for await (const changes of readAhead((await listLog(repository.store)).objects, atOnce, read)) {
       signal?.throwIfAborted();
-      for (const change of changes ?? []) counter.#of(keyOf(change)).addChange(change);
+      for (const change of changes ?? []) {
+        counter.#of(keyOf(change)).addChange(change);
+        onChange(change);
+      }
     }
     return counter;
   }
@@ -82,11 +88,15 @@ export class DeletedCounter {
   async finish({ needed, spare }: SplitPacks): Promise<readonly [DeletedStats, ReadonlyMap<string, number>]> {
     const counts = [...this.#streams].map(([stream, messages]) => ({ stream, ...messages.count() }));
     const headBytes = await this.#repository.packHeadBytes();
+    const trimmedSizes = await this.#readTrimmedSizes([...needed, ...spare]);
     const unlistedIn = (packs: readonly PackObject[]): readonly PackObject[] =>
       packs
         .map((pack) => ({
           ...pack,
-          bytes: pack.bytes - headBytes - sum([...(this.#listed.get(pack.id)?.values() ?? [])]),
+          bytes:
+            (trimmedSizes.get(pack.id) ?? pack.bytes) -
+            headBytes -
+            sum([...(this.#listed.get(pack.id)?.values() ?? [])]),
         }))
         .filter(({ id, bytes }) => bytes > 0 && !this.#ofCatalogue.has(id));
     const unlisted = unlistedIn([...needed, ...spare]);
@@ -101,6 +111,20 @@ export class DeletedCounter {
       heldSnapshots: [...(await heldSnapshots(this.#repository))],
     };
     return [stats, new Map(counts.map(({ stream, restorable, leftOver }) => [stream, restorable + leftOver]))];
+  }
+
+  /** How much of each trimmed pack is still stored, by its id. Its oldest object has the most. */
+  async #readTrimmedSizes(packs: readonly PackObject[]): Promise<ReadonlyMap<string, number>> {
+    const sizes = new Map<string, number>();
+    await inParallel(packs, atOnce, async ({ id, objects }) => {
+      const oldest = objects?.[0];
+      if (!oldest) return;
+      const table = isTrimmed(oldest)
+        ? await readTable(this.#repository.store, oldest).catch(unlessUnreadable)
+        : undefined;
+      sizes.set(id, table?.count ?? oldest.bytes);
+    });
+    return sizes;
   }
 
   #of(stream: string): DeletedMessages {

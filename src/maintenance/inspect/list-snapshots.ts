@@ -3,6 +3,7 @@ import { readDifferences } from "../../repository/reports/differences.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
+import { type Hold, readHolds } from "../../repository/retention/holds.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
@@ -15,6 +16,9 @@ import { isNamed } from "../../source/select-streams.ts";
 
 export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finished" | "addedBytes" | "unexpected"> {
   readonly streams: number;
+  /** How many more streams it had, whose backups have expired. */
+  readonly expiredStreams: number;
+  readonly hold?: Hold | undefined;
   /** Of the streams that were named. */
   readonly messages?: number | undefined;
   /** The streams whose backup differs from what the server had, as a later backup found. */
@@ -29,6 +33,8 @@ export interface SnapshotList {
   readonly older: number;
   /** The ids of snapshots that cannot be read. */
   readonly damaged: readonly string[];
+  /** Also those of the snapshots that were not read. */
+  readonly holds: readonly Hold[];
   readonly restores: readonly RestoreRecord[];
   readonly losses: readonly UnreleasedLoss[];
   readonly late: readonly LateShard[];
@@ -49,6 +55,12 @@ export async function listSnapshots(
   const isMeant = (one: Pick<StreamEntry, "account" | "stream">): boolean =>
     names.length === 0 || names.some((name) => isNamed(one, name));
   const differencesOf = await readDifferences(repository);
+  const isMeantKey = (key: string): boolean => {
+    const slash = key.lastIndexOf("/");
+    return isMeant({ account: key.slice(0, slash), stream: key.slice(slash + 1) });
+  };
+  const holds = (await readHolds(repository)).filter(({ streams }) => streams?.some(isMeantKey) ?? true);
+  const holdsById = new Map(holds.map((hold) => [hold.snapshot, hold]));
   const snapshots: ListedSnapshot[] = [];
   const damaged: string[] = [];
   const setAside = new Set((await repository.setAsideSnapshots()).map(({ id }) => id));
@@ -66,6 +78,8 @@ export async function listSnapshots(
       ...(shard && { shard }),
       finished,
       streams: streams.length,
+      expiredStreams: whole.expired?.filter(isMeant).length ?? 0,
+      hold: holdsById.get(id),
       messages: names.length > 0 ? streams.reduce((sum, one) => sum + one.messages, 0) : undefined,
       addedBytes,
       unexpected,
@@ -85,6 +99,7 @@ export async function listSnapshots(
     snapshots,
     older,
     damaged,
+    holds,
     restores: all.filter(isMeant),
     losses,
     late,

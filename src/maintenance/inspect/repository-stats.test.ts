@@ -4,6 +4,7 @@ import { ErasureStory } from "../../../test/support/erasure-story.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
 import { forgetSnapshots } from "../../repository/retention/forget.ts";
+import { pruneRepository } from "../../repository/retention/prune.ts";
 import { packsOf } from "../../repository/snapshots/snapshot.ts";
 import { releaseStream } from "../release/release-stream.ts";
 import { repositoryStats } from "./repository-stats.ts";
@@ -40,6 +41,24 @@ describe("repository statistics", () => {
     const spare = stored.filter(({ id }) => !needed.has(id)).reduce((sum, { bytes }) => sum + bytes, 0);
     assert.ok(spare > 0);
     assert.equal((await repositoryStats(story.repository)).spareBytes, spare);
+  });
+
+  it("leave out expired backups, and report their bytes until a prune has trimmed them", async () => {
+    await using erasure = await ErasureStory.start("2.15");
+    const { repository, story } = erasure;
+    for (const name of ["KEPT", "GONE"]) await erasure.fill(name, { messages: 100 });
+    await erasure.backUp();
+    await story.server.session.api.deleteStream("GONE");
+    await story.backUp(repository, { expectDeletions: ["GONE"] });
+    const summary = async (): Promise<readonly unknown[]> => {
+      const { streams, deleted } = await repositoryStats(repository);
+      return [streams.length, deleted.restorable, deleted.unlistedBytes > 0];
+    };
+    assert.deepEqual(await summary(), [2, 100, false]);
+    await forgetSnapshots(repository, { last: 1, streams: ["GONE"] });
+    assert.deepEqual(await summary(), [1, 0, true]);
+    for (let step = 0; step < 2; step++) await pruneRepository(repository, { graceMs: 0 });
+    assert.deepEqual(await summary(), [1, 0, false]);
   });
 
   it("count the deleted messages that are still stored, until none is", async () => {

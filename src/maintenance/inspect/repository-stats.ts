@@ -4,20 +4,17 @@ import type { Repository } from "../../repository/repository.ts";
 import { splitPacks } from "../../repository/retention/prune.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { withSegments } from "../../repository/snapshots/record-index.ts";
-import { decodeRecord, type Segment, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { dayMs } from "../../time/duration.ts";
 import { DeletedCounter, type DeletedStats } from "./deleted-stats.ts";
+import { type StreamSize, StreamSizeCounter } from "./stream-sizes.ts";
 
-export interface StreamStats {
+export interface StreamStats extends StreamSize {
   /** "APP/ORDERS". */
   readonly stream: string;
   /** The number of messages at the last backup. */
   readonly messages: number;
-  /** The uncompressed size of the messages in all snapshots. Each message counts once. */
-  readonly bytes: number;
-  /** The size of those messages in the repository. */
-  readonly storedBytes: number;
   /** How many of its messages are deleted on the server, and still stored. */
   readonly deleted: number;
 }
@@ -38,7 +35,7 @@ export interface RepositoryStats {
   /** Packs that no snapshot needs. */
   readonly spareBytes: number;
   readonly deleted: DeletedStats;
-  /** What followers have stored between the snapshots. No other figure includes it. */
+  /** What followers have stored between the snapshots. Only the sizes of the streams include it. */
   readonly log?: LogExtent | undefined;
 }
 
@@ -47,6 +44,12 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   const names = await repository.snapshots();
   const lastTime = names.at(-1)?.time.getTime() ?? 0;
   const records = new Map<string, { readonly place: PiecePlace; uses: number }>();
+  const sizes = new Map<string, StreamSizeCounter>();
+  const sizeOf = (stream: Pick<StreamRecord, "account" | "stream">): StreamSizeCounter => {
+    const size = sizes.get(keyOf(stream)) ?? new StreamSizeCounter(lastTime);
+    sizes.set(keyOf(stream), size);
+    return size;
+  };
   const added = { day: 0, week: 0, month: 0 };
   for await (const { streams, addedBytes, finished } of readableSnapshots(repository, names)) {
     signal?.throwIfAborted();
@@ -54,38 +57,38 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     if (days < 1) added.day += addedBytes;
     if (days < 7) added.week += addedBytes;
     if (days < 30) added.month += addedBytes;
-    for (const { record, vanishedAt } of streams) {
+    for (const entry of streams) {
+      const { record, vanishedAt } = entry;
+      sizeOf(entry).addBackup(entry.takenAt);
       const known = records.get(placeOf(record)) ?? { place: record, uses: 0 };
       records.set(placeOf(record), known);
       if (vanishedAt === null) known.uses++;
     }
   }
-  const streams = new Map<string, Map<string, Segment>>();
   let fullBytes = 0;
   const latest = await latestEntries(repository);
-  const counter = await DeletedCounter.begin(repository, latest, signal);
+  const counter = await DeletedCounter.begin(repository, latest, {
+    signal,
+    onChange: (change) => sizeOf(change).addChange(change),
+  });
   const places = [...records.values()].map(({ place }) => place);
   for await (const [place, record] of withEarlier(repository, places)) {
     signal?.throwIfAborted();
     counter.add(place, record);
-    const segments = streams.get(keyOf(record)) ?? new Map<string, Segment>();
-    streams.set(keyOf(record), segments);
-    for (const segment of record.segments) segments.set(placeOf(segment), segment);
+    sizeOf(record).addRecord(place, record);
     fullBytes += record.state.bytes * (records.get(placeOf(place))?.uses ?? 0);
   }
   const { needed, spare } = await splitPacks(repository, currentDate());
   const [deleted, deletedOf] = await counter.finish({ needed, spare });
-  const counted = [...streams].map(([stream, segments]): StreamStats => {
-    const sum = (size: "bytes" | "length"): number =>
-      [...segments.values()].reduce((total, segment) => total + segment[size], 0);
+  const counted = Array.from(sizes, ([stream, size]): StreamStats => {
     const messages = latest.get(stream)?.messages ?? 0;
-    return { stream, messages, bytes: sum("bytes"), storedBytes: sum("length"), deleted: deletedOf.get(stream) ?? 0 };
+    return { stream, messages, ...size.count(), deleted: deletedOf.get(stream) ?? 0 };
   });
   const spareBytes = total(spare);
   const log = await logExtent(repository.store);
   return {
     snapshots: names.map(({ id }) => id),
-    streams: counted.sort((a, b) => b.storedBytes - a.storedBytes),
+    streams: counted.sort((a, b) => b.totalBytes - a.totalBytes),
     fullBytes,
     bytes: total(counted),
     added,

@@ -15,6 +15,8 @@ type Read = Omit<BackupRow, "isHeld">;
 export class PastBackups {
   readonly #repository: Repository;
   #known = new Map<string, Read>();
+  /** The expired backups that the remembered rows leave out. */
+  #expired: unknown;
 
   constructor(repository: Repository) {
     this.#repository = repository;
@@ -25,11 +27,13 @@ export class PastBackups {
     const all = await this.#repository.snapshots();
     const older = all.filter(({ time }) => before === undefined || time < before);
     const names = older.slice(-atOnce).reverse();
-    const known = new Map(this.#known);
+    const expired = this.#repository.timeline?.expiry.backups;
+    const known = new Map(expired === this.#expired ? this.#known : []);
     const unread = names.filter(({ id }) => !known.has(id));
     for await (const snapshot of readableSnapshots(this.#repository, unread, undefined, isUnreadable))
       known.set(snapshot.id, rowOf(snapshot));
     this.#known = new Map([...known].slice(-4 * atOnce));
+    this.#expired = expired;
     const held = await heldSnapshots(this.#repository);
     return {
       count: all.length,
