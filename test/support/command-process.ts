@@ -7,6 +7,8 @@ import { type Surroundings, setSurroundings } from "./surroundings.ts";
 
 export interface CommandOrder extends Surroundings {
   readonly args: readonly string[];
+  /** Like `2>&1`. Two pipes would not keep the order of the lines. */
+  readonly mergesOutput?: boolean;
 }
 
 rememberDerivedKeys();
@@ -14,7 +16,7 @@ shareWorkers({ built: false });
 const [module = "", mark] = process.argv.slice(2);
 const { main } = (await import(module)) as typeof import("../../src/cli/main.ts");
 
-async function run({ args, ...surroundings }: CommandOrder): Promise<void> {
+async function run({ args, mergesOutput, ...surroundings }: CommandOrder): Promise<void> {
   // Cached code fits only one set of V8's flags, so this process would replace the cache of commands that run alone.
   setSurroundings({ ...surroundings, env: { ...surroundings.env, NODE_DISABLE_COMPILE_CACHE: "1" } });
   // Commands read it to suggest what was typed.
@@ -23,8 +25,11 @@ async function run({ args, ...surroundings }: CommandOrder): Promise<void> {
   // What Node exits with if `main` never settles.
   process.exitCode = 13;
   const earlier = process.listeners("exit");
+  const { write } = process.stderr;
+  if (mergesOutput) process.stderr.write = process.stdout.write.bind(process.stdout);
   const code = await main(args);
   await once(process, "beforeExit");
+  process.stderr.write = write;
   process.exitCode = undefined;
   process.stderr.write(`${mark}`);
   for (const listener of process.listeners("exit").filter((one) => !earlier.includes(one))) {

@@ -1,9 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Duplex } from "node:stream";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { serverCache } from "../../src/drill/servers/server-cache.ts";
 import { runInSharedProcess } from "./shared-commands.ts";
+import { canShareCommands, serveCommands, sharedRelightFunction } from "./shared-shell.ts";
 import { isLong } from "./tested-versions.ts";
 
 /** The result of a command. */
@@ -35,6 +37,10 @@ const quiet = "--disable-warning=ExperimentalWarning";
 /** The path of the one file, which `npm run test:full -- --binary` tests in place of the scripts. */
 export const testedBinary = process.env.RELIGHT_TEST_BINARY;
 
+const sharesProcesses = !isLong && testedBinary === undefined;
+const mainModule = (): URL =>
+  new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
+
 /** The program and its first arguments, for tests that start `relight` themselves. `entry` may be another version. */
 export const relightCommand = (entry = relightEntry()): readonly [program: string, ...args: string[]] =>
   testedBinary !== undefined && [builtRelight, fromSource].includes(entry)
@@ -60,14 +66,21 @@ export const relightInShell = (entry?: string): string =>
     .map((word) => `'${word.replaceAll("'", "'\\''")}'`)
     .join(" ");
 
-/** Runs a command line in `/bin/sh`, as somebody does who pastes it. `home` is also its working directory. */
+/**
+ * Runs a command line in `/bin/sh`, as somebody does who pastes it. `home` is also its working directory. Its commands
+ * share processes like those of `runRelight`.
+ */
 export function pasteIntoShell(
   home: string,
   line: string,
   variables: Readonly<Record<string, string>>,
 ): Promise<RelightRun> {
-  const script = `relight() { ${relightInShell()} "$@"; }; cd "$HOME"\n${line}`;
-  return start(home, "/bin/sh", ["-c", script], variables).ended;
+  const isShared = sharesProcesses && canShareCommands(line, variables);
+  const relight = isShared ? sharedRelightFunction(relightInShell()) : `relight() { ${relightInShell()} "$@"; }`;
+  const args = ["-c", `${relight}; cd "$HOME"\n${line}`];
+  const { child, ended } = start(home, "/bin/sh", args, variables, undefined, isShared ? ["pipe"] : []);
+  if (isShared) serveCommands(child.stdio[3] as Duplex, (order) => runInSharedProcess(mainModule(), order));
+  return ended;
 }
 
 function environment(home: string): NodeJS.ProcessEnv {
@@ -83,15 +96,16 @@ function start(
   args: readonly string[],
   variables = {},
   directory?: string,
+  extraPipes: readonly "pipe"[] = [],
 ): RelightProcess {
   const child = spawn(program, args, {
     cwd: directory,
     env: { ...environment(home), ...variables },
-    stdio: ["ignore", "pipe", "pipe"],
+    stdio: ["ignore", "pipe", "pipe", ...extraPipes],
   });
   const output = { stdout: "", stderr: "" };
   for (const name of ["stdout", "stderr"] as const) {
-    child[name].setEncoding("utf8").on("data", (text: string) => {
+    child[name]?.setEncoding("utf8").on("data", (text: string) => {
       output[name] += text;
     });
   }
@@ -104,10 +118,9 @@ function start(
 
 /** Runs `relight` to its end. Commands share processes, except in `npm run test:full`. */
 export function runRelight(home: string, args: readonly string[], directory = process.cwd()): Promise<RelightRun> {
-  if (isLong || testedBinary !== undefined) return startRelight(home, args, undefined, {}, directory).ended;
+  if (!sharesProcesses) return startRelight(home, args, undefined, {}, directory).ended;
   noteCommand(args);
-  const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
-  return runInSharedProcess(module, { args, directory, env: environment(home) });
+  return runInSharedProcess(mainModule(), { args, directory, env: environment(home) });
 }
 
 /** Like `runRelight`, with the program that was built in another checkout. */

@@ -17,7 +17,9 @@ const idle: { readonly child: ChildProcess; readonly startedWith: string }[] = [
 export function runInSharedProcess(module: URL, order: CommandOrder): Promise<RelightRun> {
   const startedWith = JSON.stringify([
     module.href,
-    Object.entries(order.env).filter(([name]) => /^(?:NODE_|LC_|LANG$|TZ$)/.test(name)),
+    Object.entries(order.env)
+      .filter(([name]) => /^(?:NODE_|LC_|LANG$|TZ$)/.test(name))
+      .sort(),
   ]);
   const at = idle.findLastIndex((one) => one.startedWith === startedWith && one.child.connected);
   const child = (at >= 0 && idle.splice(at, 1)[0]?.child) || start(module, order.env);
