@@ -10,7 +10,7 @@ import { fillStream } from "../support/fill.ts";
 import { Following } from "../support/following.ts";
 import { assertRestores, cutIntoSegments, lastBackup, pagesIn } from "../support/grown-repository.ts";
 import { readStream } from "../support/read-stream.ts";
-import { type RelightRun, startRelight } from "../support/relight-process.ts";
+import { type RelightRun, runRelightOf, startRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { addStreams, backUpShards, shardsOf } from "../support/shard-story.ts";
 import { addStream } from "../support/site/fill-site.ts";
@@ -18,14 +18,18 @@ import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
 import { SharedRepository, write } from "../support/sites.ts";
 import { createStream } from "../support/stream-setup.ts";
+import { isLong } from "../support/tested-versions.ts";
 
 const skip = !(await hasCommit(firstRelease)) && `this clone does not have the commit ${firstRelease}`;
 let program: string;
 
+const runReleased = (home: string, args: readonly string[]): Promise<RelightRun> =>
+  isLong ? startRelight(home, args, program).ended : runRelightOf(join(program, "..", ".."), home, args);
+
 /** Runs the released version on the story's repository. */
 function released(story: RepositoryStory, ...words: readonly string[]): Promise<RelightRun> {
   const server = ["backup", "restore"].includes(words[0] ?? "") ? ["-s", story.server.server.url] : [];
-  return startRelight(story.server.directory, [...words, "-r", story.store.address, ...server], program).ended;
+  return runReleased(story.server.directory, [...words, "-r", story.store.address, ...server]);
 }
 
 async function succeeds(story: RepositoryStory, ...words: readonly string[]): Promise<void> {
@@ -127,7 +131,7 @@ describe("the released version", { skip }, () => {
     const backUp = ["backup", "-s", site.url, "--creds", await site.credsFile("APP")];
     const prune = ["prune", "--grace", "0s"];
     for (const words of [backUp, ["forget", "--keep-last", "1"], prune, prune, ["verify", "--read-data"]]) {
-      const run = await startRelight(site.directory, [...words, "-r", `${site.directory}/repository`], program).ended;
+      const run = await runReleased(site.directory, [...words, "-r", `${site.directory}/repository`]);
       assert.equal(run.code, 0, run.stdout + run.stderr);
       if (words === backUp) assert.match(run.stdout, /1 stream, 1 unchanged/);
     }
@@ -139,7 +143,7 @@ describe("the released version", { skip }, () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place(), await shared.place()];
     const old = async (...words: readonly string[]): Promise<void> => {
-      const run = await startRelight(shared.directory, [...words, "-r", shared.address], program).ended;
+      const run = await runReleased(shared.directory, [...words, "-r", shared.address]);
       assert.equal(run.code, 0, run.stdout + run.stderr);
     };
     await write(prod.url, ["real"]);

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { symlink } from "node:fs/promises";
+import { readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
@@ -24,10 +24,18 @@ export async function buildReleased(commit: string, directory: string): Promise<
   await run("git", ["archive", "--output", archive, commit], { cwd: root });
   await run("tar", ["-xf", archive], { cwd: directory });
   await symlink(join(root, "node_modules"), join(directory, "node_modules"), "junction");
+  await skipTypeCheck(join(directory, "tsconfig.build.json"));
   // Its own scripts/run.mjs might install packages, and those are this checkout's.
   const build = ["scripts/package/build.ts", "scripts/build.ts"].find((path) => existsSync(join(directory, path)));
   for (const script of ["scripts/build-kernels.mjs", String(build)]) {
     await run(process.execPath, ["--disable-warning=ExperimentalWarning", script], { cwd: directory });
   }
   return join(directory, "bin", "relight.js");
+}
+
+/** The type check is most of a build, and does not change the program. */
+async function skipTypeCheck(configPath: string): Promise<void> {
+  const config = JSON.parse(await readFile(configPath, "utf8"));
+  config.compilerOptions.noCheck = true;
+  await writeFile(configPath, JSON.stringify(config));
 }
