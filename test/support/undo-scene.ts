@@ -63,7 +63,7 @@ export class UndoScene {
   }
 
   /** Publishes without a pause until it is stopped, and then returns the acknowledgements in their order. */
-  keepPublishing(): () => Promise<{ readonly text: string; readonly seq: number }[]> {
+  keepPublishing(pauseMs = 2): () => Promise<{ readonly text: string; readonly seq: number }[]> {
     const acknowledged: { readonly text: string; readonly seq: number }[] = [];
     let isStopped = false;
     const running = (async () => {
@@ -72,7 +72,7 @@ export class UndoScene {
         const answer = await this.nc.request(`${this.name}.a`, text, { timeout: 2_000 }).catch(() => undefined);
         const { seq, error } = answer?.json<{ seq?: number; error?: unknown }>() ?? {};
         if (seq && !error) acknowledged.push({ text, seq });
-        await sleep(2);
+        await sleep(pauseMs);
       }
     })();
     return async () => {

@@ -11,7 +11,7 @@ import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
 import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
-import { testedCases, testedVersions, widens } from "../../../../test/support/tested-versions.ts";
+import { isLong, testedCases, testedVersions, widens } from "../../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { watchedStore } from "../../../../test/support/watched-store.ts";
 import { backupToRepository } from "../../../backup/repository/backup-to-repository.ts";
@@ -89,7 +89,8 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         const flags = ["-s", on.cluster.url, "--system-user", "sys", "--system-password", "sys", "--yes"];
         flags.push("--explain");
         const places = ["-r", on.at("repository"), "--ledger", on.at("ledger.json")];
-        const stop = busy.keepPublishing();
+        // The recovery takes a minute, and each message is read back with a request of its own.
+        const stop = busy.keepPublishing(isLong ? 2 : 25);
         const run = await runRelight(on.directory, ["cluster", "apply", how, ...words, ...flags, ...places]);
         texts.get(busy)?.push(...(await stop()).map(textOf));
         assert.equal(run.code, 0, run.stdout + run.stderr);
