@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Probe } from "../../src/cluster/state/cluster-state.ts";
@@ -53,10 +53,38 @@ export interface KilledRun {
   readonly stderr: string;
 }
 
+let script: Promise<string> | undefined;
+
+/** A story starts a dozen processes, and each would spend over a second on loading the sources one by one. */
+async function bundleEntry(): Promise<string> {
+  const { build } = await import("esbuild");
+  const program = new URL("../../dist/program/", import.meta.url).href;
+  const path = fileURLToPath(new URL("../../build/killed-recovery.mjs", import.meta.url));
+  // Other test processes may be running the previous file.
+  const outfile = `${path}.${process.pid}`;
+  const readWorker = `process.getBuiltinModule("fs").readFileSync(new URL(name + ".cjs", "${program}"), "utf8")`;
+  await build({
+    entryPoints: [entry],
+    outfile,
+    bundle: true,
+    packages: "external",
+    platform: "node",
+    target: "node22.15",
+    format: "esm",
+    logLevel: "warning",
+    // The package's files and the workers come from the built program.
+    define: { "import.meta.url": JSON.stringify(`${program}relight.js`) },
+    banner: { js: `globalThis.bundledWorker = (name) => ${readWorker};` },
+  });
+  renameSync(outfile, path);
+  return path;
+}
+
 /** Runs a recovery in a process of its own, which kills itself as it is told. */
-export function runKilled(told: KilledRecovery): Promise<KilledRun> {
-  const args = ["--disable-warning=ExperimentalWarning", entry, JSON.stringify(told)];
-  return new Promise((resolve) => {
+export async function runKilled(told: KilledRecovery): Promise<KilledRun> {
+  script ??= process.env.RELIGHT_IS_BUILT === "1" ? bundleEntry() : Promise.resolve(entry);
+  const args = ["--disable-warning=ExperimentalWarning", await script, JSON.stringify(told)];
+  return await new Promise((resolve) => {
     execFile(process.execPath, args, { maxBuffer: 1e8 }, (error, stdout, stderr) => {
       resolve({ signal: error?.signal ?? null, stdout, stderr });
     });
