@@ -6,6 +6,7 @@
 //   --part 2/8    only the second of eight parts
 //   --at-once 3   so many files with servers at the same time
 //   --unit        only the files that need no server
+//   --no-build    use the program that an earlier run has built
 //   --binary      of test:full, only the tests of the one file
 // The last line is plain text: "N passed, N failed", and ", N skipped" or ", N flaky" if some were.
 
@@ -27,11 +28,13 @@ import { keepScratchInMemory } from "./test-scratch.ts";
 
 const { values: flags, positionals: words } = parseArgs({
   allowPositionals: true,
+  allowNegative: true,
   options: {
     full: { type: "boolean", default: false },
     more: { type: "boolean", default: false },
     binary: { type: "boolean", default: false },
     unit: { type: "boolean", default: false },
+    build: { type: "boolean", default: true },
     part: { type: "string", default: "1/1" },
     "at-once": { type: "string" },
   },
@@ -175,7 +178,7 @@ async function runWithServers(pass: Pass, files: readonly string[], others: stri
   // Tests run the built program. Without a fresh build, their results would mislead.
   let isReady = true;
   if (files.some((file) => needsOf(file).build)) {
-    isReady = await step("build", "package/build.ts");
+    if (flags.build) isReady = await step("build", "package/build.ts");
     process.env.RELIGHT_IS_BUILT = "1";
   }
   if (pass === "binary") {
