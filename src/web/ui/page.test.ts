@@ -28,16 +28,7 @@ describe("the page in a browser", () => {
   before(async () => {
     browser = await openBrowser();
     server = await StandInServer.start(shop);
-  });
-  after(async () => {
-    await browser?.close();
-    await server?.[Symbol.asyncDispose]();
-  });
-  beforeEach(async () => {
-    server.answers = shop;
-    server.orders.length = 0;
-    home = server.address;
-    faults = [];
+    // The tests share one page, because a new browser context costs more CPU time than most of them.
     page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
     page.setDefaultTimeout(120_000);
     page.on("pageerror", (error) => faults.push(String(error)));
@@ -50,8 +41,19 @@ describe("the page in a browser", () => {
       if (!request.url().startsWith(home) && !request.url().startsWith("data:")) faults.push(request.url());
     });
   });
+  after(async () => {
+    await browser?.close();
+    await server?.[Symbol.asyncDispose]();
+  });
+  beforeEach(async () => {
+    server.answers = shop;
+    server.orders.length = 0;
+    home = server.address;
+    faults = [];
+  });
   afterEach(async () => {
-    await page.close();
+    await page.goto("about:blank");
+    await page.context().clearCookies();
     assert.deepEqual(faults, []);
   });
 
