@@ -44,8 +44,9 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.match((await story.run(0, "init --no-encryption")).stderr, new RegExp(`^warning: ${rule.source}`));
     const copy = `s3://${s3.bucket}/copy`;
     await story.run(0, `init --no-encryption -r ${copy} --s3-endpoint ${s3.endpoint}`);
-    const copies = `copies: {far: {repository: "${copy}", s3 endpoint: "${s3.endpoint}", every: 2s}}`;
-    await using agent = startAgent(story, s3, "verify: {every: 2s}", copies);
+    // At a shorter interval, the agent would never be idle on a busy machine.
+    const copies = `copies: {far: {repository: "${copy}", s3 endpoint: "${s3.endpoint}", every: 8s}}`;
+    await using agent = startAgent(story, s3, "verify: {every: 8s}", copies);
     for (const place of ["the repository", "the copy far"]) {
       assert.match((await agent.says("alarm", new RegExp(`bucket of ${place} will delete`))).text, rule);
     }

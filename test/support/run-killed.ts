@@ -25,7 +25,7 @@ export class Watcher {
   async #probe(): Promise<void> {
     while (!this.#end.signal.aborted) {
       this.#probes.push(await this.#on.probe(this.#probes.at(-1)));
-      await sleep(1_000, undefined, { signal: this.#end.signal }).catch(() => {});
+      await sleep(3_000, undefined, { signal: this.#end.signal }).catch(() => {});
     }
   }
 
