@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { addMirror, addSourced, addStream, awaitMessages, publishTo } from "../../../test/support/site/fill-site.ts";
 import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
-import { testedCases } from "../../../test/support/tested-versions.ts";
+import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 
 const copies = ["AUDIT/COPY", "AUDIT/ALL"] as const;
 
@@ -28,15 +28,21 @@ const start = (): Promise<SiteStory> =>
   SiteStory.start({ accounts: [{ name: "SHOP", exports: true }, { name: "AUDIT", importsFrom: ["SHOP"] }, "IDLE"] });
 
 describe("a site in shards", () => {
-  it("comes back with shards that run together, and a copy waits for its origin in another account", async () => {
-    await using story = await start();
-    const isBack = await lostSite(story);
-    const early = await story.restore(11, "--yes", "--shard", "1/4", "--wait-for-shards", "1s");
-    assert.match(early.stdout + early.stderr, /waits for its origin SHOP\/ORDERS/);
-    const runs = await Promise.all([3, 2, 1, 0].map((index) => story.restoreJson(0, "--yes", "--shard", `${index}/4`)));
-    assert.equal(runs.flatMap(({ streams }) => streams).length, 5);
-    await isBack();
-  });
+  it(
+    "comes back with shards that run together, and a copy waits for its origin in another account",
+    widens,
+    async () => {
+      await using story = await start();
+      const isBack = await lostSite(story);
+      const early = await story.restore(11, "--yes", "--shard", "1/4", "--wait-for-shards", "1s");
+      assert.match(early.stdout + early.stderr, /waits for its origin SHOP\/ORDERS/);
+      const runs = await Promise.all(
+        [3, 2, 1, 0].map((index) => story.restoreJson(0, "--yes", "--shard", `${index}/4`)),
+      );
+      assert.equal(runs.flatMap(({ streams }) => streams).length, 5);
+      await isBack();
+    },
+  );
 
   for (const mode of testedCases(["fail"], "merge")) {
     it(`comes back although a shard is killed and a backup runs meanwhile (${mode})`, async () => {

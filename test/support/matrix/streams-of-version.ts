@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { openTestSession } from "../open-test-session.ts";
 import { versionAtLeast } from "../stream-info.ts";
-import { isLong } from "../tested-versions.ts";
+import { isLong, widens } from "../tested-versions.ts";
 import type { BackedUpAccount } from "./backed-up-account.ts";
 import { comesBack, Machine, takeAway } from "./machine.ts";
 import { turned } from "./turned-account.ts";
@@ -13,7 +13,6 @@ import { turned } from "./turned-account.ts";
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
 /** One target for each archive format. */
 const chosenTargets: Readonly<Record<string, readonly string[]>> = { "2.10": ["2.15"], "2.15": ["2.10"] };
-const chosenConversions = ["2.15"];
 const targetsOf = (source: string): readonly string[] =>
   isLong ? versions.filter((version) => version !== source) : (chosenTargets[source] ?? []);
 
@@ -49,12 +48,10 @@ export function describeStreamsOf(version: string): void {
       await comesBack(machine, account);
     });
 
-    if (isLong || chosenConversions.includes(version)) {
-      it("come back there from backups that were turned into the other format and back", async () => {
-        await using other = await Machine.start({ version });
-        await comesBack(other, await turned(account, join(directory, "turned")));
-      });
-    }
+    it("come back there from backups that were turned into the other format and back", widens, async () => {
+      await using other = await Machine.start({ version });
+      await comesBack(other, await turned(account, join(directory, "turned")));
+    });
 
     for (const target of targetsOf(version)) {
       it(`come back on ${target}, or are refused for what it would lose`, async () => {

@@ -1,17 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { testedCases } from "../../tested-versions.ts";
 import type { Cell } from "./cell.ts";
 import { compareMessages } from "./judge-cell.ts";
 import { playCells } from "./play-cells.ts";
 
 /** One cell for each kind of installation. `npm run soak -- accidents --installation all` plays the others. */
-const cells: readonly Omit<Cell, "version">[] = [
+const cells = testedCases<Omit<Cell, "version">>(
+  [
+    { installation: "accounts", accident: "replacement", via: "cli" },
+    { installation: "operator", accident: "key", via: "web" },
+    { installation: "leaves", accident: "disk", via: "cli" },
+  ],
   { installation: "single", accident: "purge", via: "cli" },
-  { installation: "accounts", accident: "replacement", via: "cli" },
-  { installation: "operator", accident: "key", via: "web" },
-  { installation: "leaves", accident: "disk", via: "cli" },
   { installation: "regions", accident: "deletion", via: "cli" },
-];
+);
 
 // Most of the time is spent waiting for mirrors to reconnect, so the installations run concurrently.
 describe("a recovery next to decoys of the same name", { concurrency: true }, () => {
