@@ -12,6 +12,7 @@ import { groupPacks } from "./packs/pack-objects.ts";
 import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
+import { withoutForgedGenerations } from "./packs/trimmed-pack.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { perStreamMarker, perStreamMarkerText } from "./snapshots/expiry-notes.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
@@ -66,14 +67,14 @@ export class Repository implements Catalogue {
     this.#whole = whole;
     this.site = site;
     this.target = target ?? this;
-    this.store = addOnlyStore(store);
+    // Use the oldest key, because hashes must not change when keys are rotated.
+    this.hash = new KeyedHash(keyRing.keys.catalogue.at(-1)?.identity ?? "");
+    this.store = withoutForgedGenerations(addOnlyStore(store), this.hash);
     this.deleting = store;
     this.config = config;
     this.keyRing = keyRing;
     this.timeline = new Timeline(this, new Date(config.created));
-    this.#packs = new PackReader(store, () => [...keyRing.keys.messages, ...keyRing.keys.catalogue]);
-    // Use the oldest key, because hashes must not change when keys are rotated.
-    this.hash = new KeyedHash(keyRing.keys.catalogue.at(-1)?.identity ?? "");
+    this.#packs = new PackReader(this.store, () => [...keyRing.keys.messages, ...keyRing.keys.catalogue]);
   }
 
   /**

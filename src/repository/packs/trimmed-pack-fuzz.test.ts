@@ -9,6 +9,7 @@ import { PackObjects } from "./pack-objects.ts";
 import { decodeTable, encodeTrimmedPack, nextGenerationName, tableSize } from "./trimmed-pack.ts";
 
 const numRuns = Number(process.env.RELIGHT_FUZZ ?? 500);
+const signer = { of: (): string => "0".repeat(32) };
 const id = "5f".repeat(16);
 /** No byte is zero, so a byte that was trimmed away differs. */
 const pack = Buffer.from(Array.from({ length: 64 }, (_, offset) => offset + 1));
@@ -23,10 +24,10 @@ describe("a trimmed pack", () => {
       const store = new MemoryStore();
       let name = `packs/${id}`;
       for (const bytes of kept) {
-        name = nextGenerationName(name);
+        name = nextGenerationName(name, signer);
         await store.put(name, encodeTrimmedPack(pack, bytes));
       }
-      await store.put(nextGenerationName(name), Buffer.from("RELTRIM1 cut short"));
+      await store.put(nextGenerationName(name, signer), Buffer.from("RELTRIM1 cut short"));
       const end = Math.max(...kept.map(({ last }) => last + 1));
       const expected = pack.subarray(0, end).map((byte, at) => (kept.some((bytes) => bytes.has(at)) ? byte : 0));
       const objects = new PackObjects(store);

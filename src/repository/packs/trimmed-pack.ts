@@ -2,7 +2,8 @@ import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { ByteRange } from "../store/store.ts";
+import { changedStore } from "../store/guarded-store.ts";
+import type { ByteRange, Store, StoredObject } from "../store/store.ts";
 import { packPrefix } from "./pack-writer.ts";
 
 /** Offsets in the original pack. */
@@ -22,10 +23,31 @@ export const isTrimmed = ({ name }: { readonly name: string }): boolean => name.
 export const packIdOf = (name: string): string =>
   isTrimmed({ name }) ? (name.split("-")[1] as string) : name.slice(packPrefix.length);
 
+/** The repository's keyed hash. */
+export interface Signer {
+  of(...parts: readonly Uint8Array[]): string;
+}
+
+const signatureDigits = 16;
+
+const signed = (start: string, signer: Signer): string =>
+  start + signer.of(Buffer.from(start)).slice(0, signatureDigits);
+
 /** A name that sorts after `newest`, the last object of that pack. Two prunes may choose the same number. */
-export function nextGenerationName(newest: string): string {
+export function nextGenerationName(newest: string, signer: Signer): string {
   const generation = isTrimmed({ name: newest }) ? Number(newest.split("-")[2]) + 1 : 1;
-  return `${trimmedPrefix}${packIdOf(newest)}-${String(generation).padStart(6, "0")}-${randomBytes(4).toString("hex")}`;
+  const id = randomBytes(4).toString("hex");
+  return signed(`${trimmedPrefix}${packIdOf(newest)}-${String(generation).padStart(6, "0")}-${id}`, signer);
+}
+
+/**
+ * Hides the generations that were written without a key. A prune would otherwise stop renewing the locks of the objects
+ * that they claim to replace, and then delete those.
+ */
+export function withoutForgedGenerations(store: Store, signer: Signer): Store {
+  const isGenuine = ({ name }: StoredObject): boolean =>
+    !isTrimmed({ name }) || name === signed(name.slice(0, -signatureDigits), signer);
+  return changedStore(store, { list: async (...request) => (await store.list(...request)).filter(isGenuine) });
 }
 
 export const packBytesOf = ({ offset, length }: ByteRange): PackBytes =>

@@ -92,7 +92,7 @@ class Planner {
   readonly #positions: ReadonlyMap<string, number>;
   /** A damaged snapshot must not take the place of a good one. */
   readonly #readable: readonly SnapshotName[];
-  readonly #selections = new Map<KeepRules, Reasons>();
+  readonly #selections = new Map<KeepRules, Map<string, Reasons>>();
   readonly #followed: ReadonlyMap<number, Positions>;
   readonly #safetyHolds: ReadonlyMap<string, readonly { readonly snapshot: string }[]>;
   readonly #unnamed: Positions;
@@ -165,14 +165,17 @@ class Planner {
       const shared = this.#selection(rules);
       if (within(expired, shared).length === 0) return shared;
       // The stream has no backup in a selected snapshot, so another one of that period takes its place.
-      const candidates = this.#readable.filter(({ id }) => !expired.has(this.#positions.get(id) as number));
-      return this.#select(candidates, rules);
+      return this.#selection(rules, expired);
     });
   }
 
-  #selection(rules: KeepRules): Reasons {
-    const selection = this.#selections.get(rules) ?? this.#select(this.#readable, rules);
-    this.#selections.set(rules, selection);
+  /** Most streams share their rules and their expired snapshots, so selections are cached. */
+  #selection(rules: KeepRules, skipped: Positions = new SequenceRanges()): Reasons {
+    const cache = this.#selections.get(rules) ?? new Map<string, Reasons>();
+    const key = [...skipped].join();
+    const isCandidate = ({ id }: SnapshotName): boolean => !skipped.has(this.#positions.get(id) as number);
+    const selection = cache.get(key) ?? this.#select(this.#readable.filter(isCandidate), rules);
+    this.#selections.set(rules, cache.set(key, selection));
     return selection;
   }
 

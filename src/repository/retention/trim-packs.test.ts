@@ -11,8 +11,10 @@ import {
 } from "../../../test/support/shared-packs-story.ts";
 import { isLong, testedCases } from "../../../test/support/tested-versions.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
+import { encodeTrimmedPack, nextGenerationName, packBytesOf } from "../packs/trimmed-pack.ts";
 import type { Repository } from "../repository.ts";
 import { Run } from "../runs/run.ts";
+import { KeyedHash } from "../snapshots/keyed-hash.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { changedStore } from "../store/guarded-store.ts";
 import type { Store } from "../store/store.ts";
@@ -132,6 +134,19 @@ describe("removing one stream's backups from shared packs", () => {
     }
     assert.equal((await pruneRepository(repository, { graceMs: 0 })).trimmed?.freed.packs, 0);
     assert.ok(Number((await pruneRepository(repository, { graceMs: 0 })).trimmed?.freed.packs) > 0);
+    await assertIntact(repository.through(store));
+  });
+
+  it("RT-14: ignores a generation that somebody without a key has written", async () => {
+    const { store, repository } = await story.clone();
+    await repository.enablePerStreamRetention();
+    const packs = await repository.packs();
+    for (const { name, bytes } of packs) {
+      const forged = encodeTrimmedPack(Buffer.alloc(bytes), packBytesOf({ offset: 0, length: bytes }));
+      await store.put(nextGenerationName(name, new KeyedHash("another key")), forged);
+    }
+    await pruneTwice(repository);
+    assert.deepEqual(await repository.packs(), packs);
     await assertIntact(repository.through(store));
   });
 

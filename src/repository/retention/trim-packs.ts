@@ -92,16 +92,19 @@ class Trimmer {
     if (!covers(await readTable(store, newest).catch(unlessOutOfReach), needed)) return [need];
     const freedBytes = Math.max(0, (older[0] as StoredObject).bytes - newest.bytes);
     const isDue = +newest.modified + graceMs <= +now;
-    if (isDue && !dryRun && this.#refusals < maxRefusals) {
-      const content = await store.get(newest.name).catch(unlessOutOfReach);
-      if (!content || !hasValidChecksum(content)) return [need];
-    }
+    const willDelete = isDue && !dryRun && this.#refusals < maxRefusals;
+    if (willDelete && !(await this.#isIntact(newest))) return [need];
     this.superseded.push(...older.map(({ name }) => name));
     if (!isDue) return this.#count("pending", freedBytes);
     if (!dryRun && !(await this.#deleteAll(older))) return this.#count("locked", freedBytes);
     this.#count("freed", freedBytes);
     const left = { pack: { ...newest, id: pack.id, objects: [newest] }, needed };
     return unusedBytes(left) > 0 ? [left] : [];
+  }
+
+  async #isIntact({ name }: StoredObject): Promise<boolean> {
+    const content = await this.#repository.store.get(name).catch(unlessOutOfReach);
+    return content !== undefined && hasValidChecksum(content);
   }
 
   /** Newest first, so that the oldest object that exists always has every needed piece. */
@@ -130,7 +133,10 @@ class Trimmer {
     const content = await this.#objects.get(pack.id).catch(unlessOutOfReach);
     if (content === undefined || content.length <= needed.last) return false;
     try {
-      await store.put(nextGenerationName(newestOf(pack).name), encodeTrimmedPack(content, needed));
+      await store.put(
+        nextGenerationName(newestOf(pack).name, this.#repository.hash),
+        encodeTrimmedPack(content, needed),
+      );
     } catch (error) {
       if (!isRelightError(error, "FILE_SYSTEM")) throw error;
       this.#isDiskFull = true;

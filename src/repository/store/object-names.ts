@@ -11,7 +11,7 @@ const ownNames = new RegExp(
     String.raw`site-list/\d{6}-\d{8}`,
     "keys/(?:[0-9a-f]{8}|[0-9a-f]{12})(?:-withdrawn)?",
     "(?:packs|attachments)/[0-9a-f]{32}",
-    String.raw`packs/trimmed-[0-9a-f]{32}-\d{6}-[0-9a-f]{8}`,
+    String.raw`packs/trimmed-[0-9a-f]{32}-\d{6}-[0-9a-f]{24}`,
     `snapshots/(?:hold-)?${snapshot}`,
     `snapshots/hold-${snapshot}-manual`,
     "snapshots/(?:prune|pending|pending-copy|release|unwanted|expired)-[0-9a-f]{16}(?:-withdrawn)?",
