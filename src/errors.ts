@@ -301,6 +301,11 @@ const entries = {
     meaning: "The repository has no such snapshot, or several match.",
     hint: hintWith`List them with: ${suggested`relight snapshots`}`,
   },
+  BACKUP_EXPIRED: {
+    exit: ExitCode.failed,
+    meaning: "Retention has removed the stream's backup from that snapshot, or all of its backups up to that time.",
+    hint: hintWith`Choose another snapshot or time. List the snapshots with: ${suggested`relight snapshots`}`,
+  },
   STORE_FAILED: {
     exit: ExitCode.unreachable,
     meaning: "The place that the repository is stored in does not answer, or refuses.",

@@ -8,7 +8,7 @@ import type { Repository } from "../repository/repository.ts";
 import { readSiteRecord } from "../repository/sites/site-records.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { AccountMap } from "../restore/site/map-accounts.ts";
-import { findStreams, type StreamSelection } from "../source/select-streams.ts";
+import { matchStreams, type StreamSelection } from "../source/select-streams.ts";
 import { shortNameList } from "../text/text.ts";
 import { openSite } from "./open-site.ts";
 import { isConfigured } from "./options/configured-options.ts";
@@ -29,13 +29,13 @@ export async function openAccountOf(
   { repository, ...selection }: StreamsToRestore,
   signal: AbortSignal,
 ): Promise<Session> {
-  const states = await findStreams(repository, { ...selection, withGone: true });
-  const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
+  const { states, expired } = await matchStreams(repository, { ...selection, withGone: true });
+  const byAccount = Map.groupBy([...states.map(({ entry }) => entry), ...expired], (entry) => entry.account);
   const [account, other] = byAccount.keys();
   if (account === undefined) throw new RelightError("NO_STREAMS", "the repository has no stream at that time");
   if (other !== undefined) {
     const choices = [...byAccount].map(([one, own]) =>
-      own.length === 1 && own[0] ? keyOf(own[0].entry) : keyOf({ account: one, stream: "*" }),
+      own.length === 1 && own[0] ? keyOf(own[0]) : keyOf({ account: one, stream: "*" }),
     );
     throw new RelightError("USAGE", `the streams belong to several accounts: ${shortNameList([...byAccount.keys()])}`, {
       hint: `Name those of one account, such as ${choices

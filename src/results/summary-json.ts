@@ -26,6 +26,7 @@ import type { Change } from "../web/server/changes/change-log.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from "./edit-result-json.ts";
 import { type ErrorJson, errorJson } from "./error-json.ts";
+import type { ExpiredJson } from "./expired-json.ts";
 import type { HoldsJson } from "./holds-json.ts";
 import type { WithLossReport } from "./loss-report-json.ts";
 import type {
@@ -58,6 +59,7 @@ interface Summaries {
   };
   "stream restore": WithLossReport & { readonly streams: readonly RestoreResultJson[] };
   restore: WithLossReport &
+    ExpiredJson &
     LateShardsJson &
     RouteJson & {
       readonly shard?: ShardJson;
@@ -65,6 +67,7 @@ interface Summaries {
       readonly lost?: LostJson;
     };
   "restore --all-accounts": RestoredSiteJson &
+    ExpiredJson &
     WithLossReport &
     LateShardsJson &
     RouteJson & { readonly lost: LostJson; readonly shard?: ShardJson };
@@ -135,13 +138,14 @@ interface Summaries {
       readonly log?: StatsJson["log"];
     };
   show: NamesJson &
+    ExpiredJson &
     Losses &
     Restores & {
       readonly streams: readonly StreamEntryJson[];
       /** With --site, which lists no streams. */
       readonly site?: SiteJson | undefined;
     };
-  ls: NamesJson & Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
+  ls: NamesJson & ExpiredJson & Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
   verify: Omit<VerifiedRepository, "read"> &
     LateShardsJson & {
       readonly packs_read: number;
@@ -167,12 +171,13 @@ interface Summaries {
       readonly lock_warning?: string | undefined;
     };
   thaw: DryRun & ThawResult & { /** No object waits to be thawed. */ readonly ready: boolean };
-  "export-dir": DryRun & {
-    readonly directory: string;
-    readonly streams: readonly string[];
-    readonly lost: LostJson;
-    readonly warnings: WarningsJson;
-  };
+  "export-dir": DryRun &
+    ExpiredJson & {
+      readonly directory: string;
+      readonly streams: readonly string[];
+      readonly lost: LostJson;
+      readonly warnings: WarningsJson;
+    };
   "site ls": QuestionsJson & {
     /** Oldest first. */
     readonly sites: readonly (Omit<SiteRow, "lastBackup" | "servers"> & {
@@ -218,7 +223,7 @@ interface Summaries {
     readonly snapshots?: readonly string[] | undefined;
   };
   release: DryRun & ({ readonly snapshot: string } | ReleaseJson | { readonly streams: readonly ReleaseJson[] });
-  diff: {
+  diff: ExpiredJson & {
     /** Those that differ. `added` and `removed` count the messages that only the second, or the first moment has. */
     readonly streams: readonly (Pick<StreamDifference, "stream" | "change" | "config" | "consumers"> & {
       readonly added: number;

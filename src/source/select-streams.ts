@@ -4,11 +4,13 @@ import { suggested } from "../hints/shell-command.ts";
 import { streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
+import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
-import { type StreamState, statesOf } from "./choose-state.ts";
+import { readMoment, type StreamState, statesOf } from "./choose-state.ts";
+import { type BackupCommand, backupExpiredError } from "./expired-streams.ts";
 
 export interface StreamSelection extends Moment {
   /** Names such as "ORDERS" or "APP/ORDERS". Empty: all streams. */
@@ -17,49 +19,83 @@ export interface StreamSelection extends Moment {
   readonly onGone?: ((entries: readonly StreamEntry[]) => void) | undefined;
   /** "All streams" and patterns include those that are gone, until somebody releases them. It is the default of `withSafety`. */
   readonly withGone?: boolean | undefined;
+  /** Gets the streams that "all streams" or a pattern leaves out, because their backups have expired. Without it, that is an error. */
+  readonly onExpired?: ((streams: readonly StreamName[]) => void) | undefined;
+  /** The command that the hint of BACKUP_EXPIRED suggests. Default: `relight ls`. */
+  readonly backupCommand?: BackupCommand | undefined;
+}
+
+/** The streams that a selection means. */
+export interface StreamMatches {
+  readonly states: readonly StreamState[];
+  readonly expired: readonly ExpiredEntry[];
+  /** The names of the selection, with accounts as the repository spells them. */
+  readonly names: readonly string[];
 }
 
 /**
  * Finds streams and their states. Streams that were deleted by then are only included if they are named.
  *
- * Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND.
+ * Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, BACKUP_EXPIRED.
  */
-export async function findStreams(
+export async function findStreams(repository: Repository, selection: StreamSelection): Promise<readonly StreamState[]> {
+  const matches = await matchStreams(repository, selection);
+  await reportExpired(repository, matches, selection);
+  return matches.states;
+}
+
+/** Like {@link findStreams}, but returns the streams whose backups have expired. */
+export async function matchStreams(
   repository: Repository,
   { streams: typed, onGone, withGone, withSafety = withGone, ...moment }: StreamSelection,
-): Promise<readonly StreamState[]> {
-  const states = [...(await statesOf(repository, { ...moment, withSafety })).values()];
-  const streams = await withAccountKeys(
-    repository,
-    typed,
-    states.map(({ entry }) => entry),
-  );
-  for (const name of streams) {
-    if (states.some(({ entry }) => isNamed(entry, name))) continue;
+): Promise<StreamMatches> {
+  const { states: byKey, expired } = await readMoment(repository, { ...moment, withSafety });
+  const states = [...byKey.values()];
+  const known = [...states.map(({ entry }) => entry), ...expired];
+  const names = await withAccountKeys(repository, typed, known);
+  for (const name of names) {
+    if (known.some((entry) => isNamed(entry, name))) continue;
     const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
     if (saved.some(({ entry }) => isNamed(entry, name))) {
       throw new RelightError("STREAM_NOT_FOUND", `only a safety snapshot has ${name}, and no backup`, {
         hint: hintWith`Name that snapshot by its id. It is on hold in the list of: ${suggested`relight snapshots`}`,
       });
     }
-    const meant = didYouMean(
-      name,
-      states.map(({ entry }) => entry),
-    );
+    const meant = didYouMean(name, known);
     throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time${meant}`, {
       hint:
-        states.length === 0
+        known.length === 0
           ? hintWith`It has no backup of any stream by then. See when its backups begin: ${suggested`relight snapshots`}`
           : hintWith`List its streams with: ${suggested`relight show latest`}`,
     });
   }
-  const isMeant = (entry: StreamEntry, name: string): boolean =>
-    isNamed(entry, name) && (withGone || entry.vanishedAt === null || !name.replace("@*/", "/").includes("*"));
-  if (withGone && streams.length === 0) return states;
+  const isMeant = (entry: ExpiredEntry, includesGone = false): boolean => {
+    const isIncluded = includesGone || entry.vanishedAt === null;
+    if (names.length === 0) return isIncluded;
+    return names.some((name) => isNamed(entry, name) && (isIncluded || !isPattern(name)));
+  };
   const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
-  if (streams.length === 0 && gone.length > 0) onGone?.(gone);
-  if (streams.length === 0) return states.filter(({ entry }) => entry.vanishedAt === null);
-  return states.filter(({ entry }) => streams.some((name) => isMeant(entry, name)));
+  if (!withGone && names.length === 0 && gone.length > 0) onGone?.(gone);
+  return {
+    states: states.filter(({ entry }) => isMeant(entry, withGone)),
+    expired: expired.filter((entry) => isMeant(entry)),
+    names,
+  };
+}
+
+export const isPattern = (name: string): boolean => name.replace("@*/", "/").includes("*");
+
+/** The rest of a selection can do without expired streams, unless one was named or nothing is left. */
+async function reportExpired(
+  repository: Repository,
+  { states, expired, names }: StreamMatches,
+  selection: StreamSelection,
+): Promise<void> {
+  const { onExpired, backupCommand } = selection;
+  const isRequired = (stream: StreamName): boolean => names.some((name) => !isPattern(name) && isNamed(stream, name));
+  const [first, ...others] = onExpired && states.length > 0 ? expired.filter(isRequired) : expired;
+  if (first) throw await backupExpiredError(repository, [first, ...others], selection, backupCommand);
+  if (expired.length > 0) onExpired?.(expired.map(({ account, stream }) => ({ account, stream })));
 }
 
 /**
@@ -70,17 +106,34 @@ export async function selectStreams(
   repository: Repository,
   { account, ...selection }: StreamSelection & { readonly account?: string | undefined },
 ): Promise<readonly StreamState[]> {
-  const found = await findStreams(repository, selection);
-  if (found.length === 0) {
+  const { states, expired, names } = await matchStreams(repository, selection);
+  if (states.length + expired.length === 0) {
     throw new RelightError("NO_STREAMS", "the account had no streams at that time", {
       hint: hintWith`Name an earlier snapshot or time, or the streams that are gone. See them with: ${suggested`relight show latest`}`,
     });
   }
-  const isAll = selection.streams.length === 0;
-  return [...Map.groupBy(found, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
+  // Expired streams take part, or another account's stream of that name would be selected in their place.
+  const chosen = inOneAccount([...states, ...expired.map((entry) => ({ entry }))], selection.streams, account);
+  const statesByKey = new Map(states.map((state) => [keyOf(state.entry), state]));
+  const matches = {
+    states: chosen.flatMap(({ entry }) => statesByKey.get(keyOf(entry)) ?? []),
+    expired: chosen.flatMap(({ entry }) => (statesByKey.has(keyOf(entry)) ? [] : entry)),
+    names,
+  };
+  await reportExpired(repository, matches, selection);
+  return matches.states;
+}
+
+function inOneAccount<Match extends { readonly entry: StreamName }>(
+  matches: readonly Match[],
+  typed: readonly string[],
+  account: string | undefined,
+): readonly Match[] {
+  const isAll = typed.length === 0;
+  return [...Map.groupBy(matches, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
     const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
     if (byAccount.size === 1) return states;
-    const isOpen = account !== undefined && (isAll || !selection.streams.some((name) => name.includes("/")));
+    const isOpen = account !== undefined && (isAll || !typed.some((name) => name.includes("/")));
     const own = isOpen ? byAccount.get(account) : undefined;
     if (own) return own;
     const names = [...byAccount.keys()].map((one) => `'${one}/${stream}'`).join(" or ");

@@ -4,6 +4,7 @@ import type { SeenServer } from "../../jetstream/seen-server.ts";
 import { currentServers } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { hasExpiredFrom } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
@@ -88,6 +89,7 @@ export async function siteKinship(
     hasStrangers ||= pairs.some(({ info: { config, state }, entry }) => {
       const named = { account, stream: config.name };
       if (entry || restored.has(keyOf(named)) || state.messages === 0 || config.mirror) return false;
+      if (runs.some((run) => hasExpiredFrom(run, named))) return false;
       const wouldList = (run: Snapshot): boolean =>
         isInShard(named, run.shard) && (run.whole?.some((name) => name === account || name === "*") ?? isKnown);
       return runs.some((run) => isBackup(run) && wouldList(run) && Date.parse(state.first_ts) < onServer(run.started));

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { passedText } from "../../maintenance/overview/partial-drills.ts";
 import type {
   DrilledStream,
@@ -7,7 +8,10 @@ import type {
   RestoreDrillReport,
 } from "../../maintenance/overview/restore-drill-report.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
+import { expiredJson } from "../../results/expired-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -20,6 +24,7 @@ import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { printLateShards } from "../output/late-shards.ts";
+import { exitCodeOfExpired, printExpired } from "../output/left-out.ts";
 import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import type { CommandContext } from "../perform-command.ts";
@@ -64,19 +69,23 @@ export function registerDrillRestore(parent: Command): void {
         "  relight drill restore --all-accounts --system-creds sys.creds \\\n" +
         "    --signing-keys ./keys -r /backups/nats\n" +
         "\nExit codes: 0 everything came back, 15 something did not, 12 wrong password or a write-only key, 10 no repository,\n" +
-        "130 cancelled.\n",
+        "3 some backups have expired, 130 cancelled.\n",
     );
   addSiteOptions(command, "on-request").action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
     const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
     const printer = new RestoreDrillPrinter();
     await performCommand<Drilled, RestoreDrillEvent>(command, {
       call: (context) => drill(context, snapshot, streams, flags),
-      exitCode: ({ report }) => (report.passed ? ExitCode.ok : ExitCode.drillFailed),
+      exitCode: ({ report, expired }) => (report.passed ? exitCodeOfExpired(expired) : ExitCode.drillFailed),
       renderer: {
         eventText: (event) => printer.take(event),
         text: ({ report }) => printer.end(report),
-        json: ({ report, late }) => printJson({ ...restoreDrillJson(report), ...lateShardsJson(late) }),
-        remarks: ({ late }) => printLateShards(late),
+        json: ({ report, late, expired }) =>
+          printJson({ ...restoreDrillJson(report), ...lateShardsJson(late), ...expiredJson(expired) }),
+        remarks: ({ late, expired }) => {
+          printLateShards(late);
+          printExpired(expired);
+        },
       },
     });
   });
@@ -85,6 +94,7 @@ export function registerDrillRestore(parent: Command): void {
 interface Drilled {
   readonly report: RestoreDrillReport;
   readonly late: readonly LateShard[];
+  readonly expired: readonly StreamName[];
 }
 
 async function drill(
@@ -98,6 +108,7 @@ async function drill(
   const { givenKeys } = await import("../given-keys.ts");
   const keys = givenKeys(command);
   const repository = await openRepository(flags);
+  let expired: readonly StreamName[] = [];
   const report = await (keys ? drillSite : drillRestore)(repository, {
     keys: keys ?? {},
     snapshot,
@@ -112,10 +123,14 @@ async function drill(
       const hint = "The result below holds, but `relight drill list` and the web UI will not show this drill.";
       printNotice({ text: `the report was not stored: ${message}`, hint });
     },
+    onExpired: (skipped) => {
+      expired = skipped.filter((stream) => isInShard(stream, flags.shard));
+    },
+    backupCommand: (backup) => suggested`relight drill restore ${backup.snapshot} ${backup.stream}`,
     onEvent,
   });
   const late = await lateShardsOf(repository, { snapshot, streams, shard: flags.shard });
-  return { report, late };
+  return { report, late, expired };
 }
 
 export function registerDrillList(parent: Command): void {

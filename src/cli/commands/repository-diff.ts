@@ -1,6 +1,8 @@
 import type { Command } from "commander";
 import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
 import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import { expiredJson } from "../../results/expired-json.ts";
 import { type BucketEntryJson, bucketEntryJson } from "../../results/message-json.ts";
 import type { StreamWarning, Summary } from "../../results/summary-json.ts";
 import { countText } from "../../text/text.ts";
@@ -11,6 +13,7 @@ import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonLinesOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
+import { exitCodeOfExpired, printExpired } from "../output/left-out.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
 import type { Listing } from "../output/print-content.ts";
 import { ContentPrinter, contentOf, printContentJson } from "../output/print-content.ts";
@@ -56,21 +59,28 @@ export function registerRepositoryDiff(parent: Command): void {
         const streams: Differences["streams"][number][] = [];
         const warnings: StreamWarning[] = [];
         const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
-        for await (const difference of diffStreams(repository, [a, b], names, warn)) {
+        const expired: StreamName[] = [];
+        const skip = (skipped: readonly StreamName[]): void => void expired.push(...skipped);
+        for await (const difference of diffStreams(repository, [a, b], names, warn, skip)) {
           context.signal.throwIfAborted();
           const { stream, change, added, removed, config, consumers } = difference;
           streams.push({ stream, change, added: added.count, removed: removed.count, config, consumers });
           context.onEvent({ kind: "stream", difference });
           if (names.length > 0) await listDifference(context, difference, flags);
         }
-        return { streams, warnings };
+        return { streams, warnings, expired };
       },
+      exitCode: ({ expired }) => exitCodeOfExpired(expired),
       renderer: diffRenderer,
     }),
   );
 }
 
-type Differences = { readonly streams: Summary<"diff">["streams"]; readonly warnings: readonly StreamWarning[] };
+type Differences = {
+  readonly streams: Summary<"diff">["streams"];
+  readonly warnings: readonly StreamWarning[];
+  readonly expired: readonly StreamName[];
+};
 
 type DiffEvent =
   | { readonly kind: "stream"; readonly difference: StreamDifference }
@@ -122,12 +132,14 @@ const diffRenderer: Renderer<Differences, DiffEvent> = {
     if (event.kind === "stream") return;
     return event.kind === "messages" ? printContentJson(event) : writeEach(entryDocuments(event.stream, event.entries));
   },
-  text: ({ streams, warnings }) => {
+  text: ({ streams, warnings, expired }) => {
     if (streams.length === 0)
-      printText(`Nothing differs${warnings.length > 0 ? " as far as the backups show" : ""}.\n`);
+      printText(`Nothing differs${warnings.length + expired.length > 0 ? " as far as the backups show" : ""}.\n`);
     printWarnings(warnings);
   },
-  json: (differences, exitCode) => printSummary("diff", exitCode, differences),
+  json: ({ expired, ...differences }, exitCode) =>
+    printSummary("diff", exitCode, { ...differences, ...expiredJson(expired) }),
+  remarks: ({ expired }) => printExpired(expired),
 };
 
 function differenceLines({ stream, change, added, removed, config, consumers }: StreamDifference): string {

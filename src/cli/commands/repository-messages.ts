@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import type { ContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
@@ -9,6 +10,7 @@ import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
+import { exitCodeOfExpired, printExpired } from "../output/left-out.ts";
 import { messageLine } from "../output/message-lines.ts";
 import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
 import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
@@ -46,13 +48,18 @@ export function registerRepositoryList(parent: Command): void {
     return performCommand(command, {
       endsWithReader: true,
       call: async () => {
-        const { statesOf } = await import("../../source/choose-state.ts");
-        return [...(await statesOf(await openRepository(flags), { snapshot, at: flags.at })).values()];
+        const { readMoment } = await import("../../source/choose-state.ts");
+        const { states, expired } = await readMoment(await openRepository(flags), { snapshot, at: flags.at });
+        return { states: [...states.values()], expired: expired.filter(({ vanishedAt }) => vanishedAt === null) };
       },
+      exitCode: ({ expired }) => exitCodeOfExpired(expired),
       renderer: {
-        text: printEntries,
-        json: (states) => printEntriesJson("ls", [{ states }]),
-        remarks: warnOfOtherTimes,
+        text: ({ states }) => printEntries(states),
+        json: (shown) => printEntriesJson("ls", [shown]),
+        remarks: ({ states, expired }) => {
+          warnOfOtherTimes(states);
+          printExpired(expired);
+        },
       },
     });
   });
@@ -133,6 +140,7 @@ export function printStreams(
   flags: RepositoryMessageFlags,
   { bucket, line, ...settings }: ListStyle,
 ): Promise<void> {
+  const expired: StreamName[] = [];
   return performCommand<void, Listing>(command, {
     ...settings,
     endsWithReader: true,
@@ -142,7 +150,10 @@ export function printStreams(
       const { findStreams } = await import("../../source/select-streams.ts");
       const { streamSource } = await import("../../source/repository-source.ts");
       const wanted = { select: selectionOf(flags), limit: flags.limit, bucket };
-      for (const state of await findStreams(repository, { snapshot, at: flags.at, streams })) {
+      const onExpired = (skipped: readonly StreamName[]): void => void expired.push(...skipped);
+      const states = await findStreams(repository, { snapshot, at: flags.at, streams, onExpired });
+      printExpired(expired);
+      for (const state of states) {
         const source = await streamSource(repository, state);
         const heading = streams.length === 1 ? undefined : source.name;
         printWarnings(warningsOf(source.name, source.warnings));
@@ -153,6 +164,7 @@ export function printStreams(
         });
       }
     },
+    exitCode: () => exitCodeOfExpired(expired),
     renderer: listingRenderer(line, flags.base64),
   });
 }

@@ -2,9 +2,12 @@ import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
+import { expiredJson } from "../../results/expired-json.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
 import { exitCodeOfSite } from "../../results/site-restore-json.ts";
 import type { ExportedStreams, ExportProgress } from "../../source/export-streams.ts";
@@ -34,7 +37,14 @@ import {
 } from "../options/site-restore-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { printShardOnly } from "../output/late-shards.ts";
-import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/left-out.ts";
+import {
+  exitCodeOfExpired,
+  exitCodeOfSalvage,
+  lostJson,
+  printExpired,
+  printGone,
+  printLost,
+} from "../output/left-out.ts";
 import { printSummary, printText, printWarnings } from "../output/print-text.ts";
 import { accountRenderer, exitCodeOfEnd, siteRenderer } from "../output/repository-restore-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
@@ -154,10 +164,10 @@ async function restoreOne(
   const { at, salvage } = flags;
   const sites = await restoreSites(context, flags);
   const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
-  const suggested = restoreCommand(command, undefined, undefined, [typed, ...streams]);
+  const commandFor = restoreCommand(command, undefined, undefined, [typed, ...streams]);
   // A shard continues with the same command.
-  const repeated: typeof suggested = (from, mode, isAll) =>
-    suggested(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
+  const repeated: typeof commandFor = (from, mode, isAll) =>
+    commandFor(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
   const pending = { safetyDirectory, command: repeated };
   const restores = async () => {
     const { repository } = await sites();
@@ -259,19 +269,28 @@ export function registerExportDirectory(parent: Command): void {
   );
   command.action((snapshot: string, directory: string, streams: readonly string[], flags: Flags) => {
     const { at, dryRun = false, force, salvage } = flags;
+    const expired: StreamName[] = [];
     return performCommand<ExportedStreams>(command, {
       call: async (context) => {
         const { selectStreams } = await import("../../source/select-streams.ts");
         const { exportStreams } = await import("../../source/export-streams.ts");
         const repository = await openRepository(flags);
-        const states = await selectStreams(repository, { snapshot, at, streams, onGone: printGone });
+        const states = await selectStreams(repository, {
+          snapshot,
+          at,
+          streams,
+          onGone: printGone,
+          onExpired: (skipped) => expired.push(...skipped),
+          backupCommand: (backup) => suggested`relight export-dir ${backup.snapshot} ${directory} ${backup.stream}`,
+        });
+        printExpired(expired);
         if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
         // The progress is shown with --json too.
         const onEvent = ({ stream, done, total }: ExportProgress): void =>
           context.showProgress().update({ label: stream, phase: "reading", done, total });
         return await exportStreams({ ...context, onEvent }, repository, { states, directory, dryRun, force, salvage });
       },
-      exitCode: ({ lost }) => exitCodeOfSalvage(lost),
+      exitCode: ({ lost }) => exitCodeOfSalvage(lost) || exitCodeOfExpired(expired),
       renderer: {
         text: ({ names, lost, warnings }) => {
           printWarnings(warnings);
@@ -281,7 +300,7 @@ export function registerExportDirectory(parent: Command): void {
         },
         json: ({ names, lost, warnings }, exitCode) => {
           const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson), warnings };
-          printSummary("export-dir", exitCode, summary);
+          printSummary("export-dir", exitCode, { ...summary, ...expiredJson(expired) });
         },
       },
     });

@@ -12,6 +12,7 @@ import { jsonOption } from "../options/shared-options.ts";
 import { passSiteOptions } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { printLateShards, printShardOnly } from "../output/late-shards.ts";
+import { exitCodeOfExpired, printExpired } from "../output/left-out.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
 import { printMessage } from "../output/print-text.ts";
 import { printSiteHeading } from "../output/site-notices.ts";
@@ -99,14 +100,15 @@ function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowS
       });
       return { shown: await Array.fromAsync(sites, describe), areMany, showsNames };
     },
+    exitCode: ({ shown }) => exitCodeOfExpired(shown.flatMap(({ expired }) => expired)),
     renderer: {
       text: ({ shown, areMany }) => {
-        for (const [index, { states, site, isLatest, restores, repository }] of shown.entries()) {
+        for (const [index, { states, expired, site, isLatest, restores, repository }] of shown.entries()) {
           const entries = states.map(({ entry }) => entry);
           if (areMany) printSiteHeading(repository.site.name, index);
           printEntries(states);
           warnOfOtherTimes(states);
-          if (site) printStreamsWithoutBackup(site, entries);
+          if (site) printStreamsWithoutBackup(site, [...entries, ...expired]);
           if (!isLatest) continue;
           printRestores(restores);
           printUnreleasedLosses(unreleasedLosses(entries, restores));
@@ -115,14 +117,15 @@ function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowS
       json: ({ shown, showsNames }) => {
         printEntriesJson(
           "show",
-          shown.map(({ states, restores, repository }) => {
-            return { states, restores, site: showsNames ? repository.site.name : undefined };
+          shown.map(({ states, expired, restores, repository }) => {
+            return { states, expired, restores, site: showsNames ? repository.site.name : undefined };
           }),
         );
         warnOfOtherTimes(shown.flatMap(({ states }) => states));
       },
       remarks: async ({ shown }) => {
-        for (const { isLatest, repository } of shown) {
+        for (const { isLatest, expired, repository } of shown) {
+          printExpired(expired);
           if (isLatest) printLateShards(await lateShards(repository));
           else if (!at) await printShardOnly(repository, snapshot);
         }

@@ -53,11 +53,11 @@ export async function chooseAccount(command: Command, accounts: readonly Account
 async function ownersOf(command: Command, streams: readonly string[]): Promise<readonly string[]> {
   const named = streams.flatMap((name) => accountIn(name) ?? []);
   if (named.length === streams.length) return [...new Set(named)];
-  const { findStreams } = await import("../../source/select-streams.ts");
+  const { matchStreams } = await import("../../source/select-streams.ts");
   const flags = command.optsWithGlobals();
   const moment = { snapshot: String(argumentOf(command, /^snapshot$/) ?? "latest"), at: flags.at ?? flags.to };
-  const states = await findStreams(await openRepository(flags), { ...moment, streams, withGone: true });
-  return [...new Set(states.map(({ entry }) => entry.account))];
+  const { states, expired } = await matchStreams(await openRepository(flags), { ...moment, streams, withGone: true });
+  return [...new Set([...states.map(({ entry }) => entry), ...expired].map(({ account }) => account))];
 }
 
 async function whoHas(

@@ -1,9 +1,11 @@
 import { ExitCode } from "../../errors.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { LostJson } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { countText, nameList } from "../../text/text.ts";
-import { printMessage, printText } from "./print-text.ts";
+import { printMessage, printText, printWarning } from "./print-text.ts";
 
 export const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
   lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
@@ -14,6 +16,17 @@ export function printGone(entries: readonly Pick<StreamEntry, "stream">[]): void
   const names = nameList(entries.map(({ stream }) => stream));
   printMessage(`Left out, because the account no longer had them: ${names}. Name them to get their last backups.\n`);
 }
+
+/** Names each stream, on stderr. */
+export function printExpired(streams: readonly StreamName[]): void {
+  if (streams.length === 0) return;
+  const heading = streams.length === 1 ? "its backup has expired" : "their backups have expired";
+  const lines = streams.map((stream) => `  ${keyOf(stream)}\n`).sort();
+  printWarning(`skipped ${countText(streams.length, "stream")}, because ${heading}:\n${lines.join("")}`);
+}
+
+export const exitCodeOfExpired = (streams: readonly StreamName[]): ExitCode =>
+  streams.length > 0 ? ExitCode.incomplete : ExitCode.ok;
 
 export function printLost(lost: readonly LostMessages[]): void {
   for (const { stream, first, last, messages, error } of lost) {

@@ -4,13 +4,14 @@ import { fewMerges } from "../../restore/merge/report/many-merges.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/site/shards/restore-shard.ts";
+import { expiredJson } from "../../results/expired-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { restoredSiteJson, sitePlanJson, siteResultJson } from "../../results/site-restore-json.ts";
 import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
-import { lostJson, printLost } from "./left-out.ts";
+import { lostJson, printExpired, printLost } from "./left-out.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printManyPlans, printManyResults } from "./many-merges.ts";
 import { printJson, printMessage, printNotice, printSummary, printText, printWarning } from "./print-text.ts";
@@ -21,7 +22,7 @@ import { routeJson } from "./site-notices.ts";
 import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
 
 /** What the results of one account and of all have in common. */
-type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "route" | "shard" | "lossReport">;
+type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | "route" | "shard" | "lossReport">;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
 export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
@@ -65,6 +66,7 @@ export function accountRenderer(
 export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<RestoredAccounts, SiteEvent> {
   const printOther = (event: SiteEvent): void => {
     if (event.kind === "chosen") printChosen(event);
+    else if (event.kind === "expired") printExpired(event.streams);
     else if (event.kind === "notice") printMessage(`${event.text}\n`);
     else if (isNotice(event)) printRunNotice(event, printTimes);
   };
@@ -117,10 +119,11 @@ function printEnd({ late, lost, shard, lossReport }: RunEnd, dryRun: boolean): v
   printLossSummary(lossReport);
 }
 
-const endJson = ({ lost, late, route, shard, lossReport }: RunEnd) => ({
+const endJson = ({ lost, late, expired, route, shard, lossReport }: RunEnd) => ({
   ...routeJson(route),
   lost: lost.map(lostJson),
   ...lateShardsJson(late),
+  ...expiredJson(expired),
   ...(shard && { shard: shardJson(shard) }),
   ...lossSummaryJson(lossReport),
 });

@@ -11,7 +11,7 @@ import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
 import { jsonEvents } from "./json-events.ts";
-import { printGone } from "./left-out.ts";
+import { printExpired, printGone } from "./left-out.ts";
 import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
 import type { Renderer, Screen } from "./renderer.ts";
 import { printRestoreResult } from "./restore-report.ts";
@@ -33,6 +33,7 @@ export function restoreEvents(
   };
   const printNotice = (event: AccountEvent): void => {
     if (event.kind === "gone") printGone(event.streams);
+    else if (event.kind === "expired") printExpired(event.streams);
     else if (isNotice(event)) printRunNotice(event, printTimes);
   };
   return {

@@ -3,14 +3,14 @@ import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteServer, streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { WrittenConfig } from "../../maintenance/server-configs/write-configs.ts";
 import type { SiteRecord } from "../../repository/sites/site-records.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, shortNameList, timeText } from "../../text/text.ts";
 import { printText, writeStdout } from "./print-text.ts";
 import { renderPages, renderTable } from "./table.ts";
 
 /** Prints what a person needs to build the site again. Keys and JWTs stay whole, so that they can be copied. */
-export async function printSite(site: SiteRecord, entries: readonly StreamEntry[]): Promise<void> {
+export async function printSite(site: SiteRecord, entries: readonly StreamName[]): Promise<void> {
   const names = new AccountNames(site.accounts);
   const stored = new Set(entries.map(keyOf));
   const rows = site.accounts.map(({ id, domains, vanishedAt }) => {
@@ -96,7 +96,7 @@ export function printWrittenConfigs(directory: string, files: readonly WrittenCo
 }
 
 /** Names the streams that the system account saw, and that have no backup. */
-export function printStreamsWithoutBackup(site: SiteRecord, entries: readonly StreamEntry[]): void {
+export function printStreamsWithoutBackup(site: SiteRecord, entries: readonly StreamName[]): void {
   const stored = new Set(entries.map(keyOf));
   for (const [account, streams] of streamsOfSite(site)) {
     const lacking = streams.filter((stream) => !stored.has(keyOf({ account, stream })));

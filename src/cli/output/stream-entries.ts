@@ -1,10 +1,12 @@
-import { ExitCode } from "../../errors.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import { expiredJson } from "../../results/expired-json.ts";
 import type { StreamEntryJson } from "../../results/repository-json.ts";
 import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { groupDigits } from "../../text/text.ts";
+import { exitCodeOfExpired } from "./left-out.ts";
 import { printSummary, printText, printWarning } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { renderTable } from "./table.ts";
@@ -27,6 +29,7 @@ export function printEntries(states: readonly StreamState[]): void {
 /** What one site has at a moment. */
 interface ShownStreams {
   readonly states: readonly StreamState[];
+  readonly expired?: readonly StreamName[];
   /** Those since the snapshot. */
   readonly restores?: readonly RestoreRecord[];
   /** Set if the repository has several, or a named one. */
@@ -39,7 +42,9 @@ export function printEntriesJson(command: "show" | "ls", sites: readonly ShownSt
       states.map(({ entry }) => entry),
       restores,
     );
-  printSummary(command, ExitCode.ok, {
+  const expired = sites.flatMap((site) => site.expired ?? []);
+  printSummary(command, exitCodeOfExpired(expired), {
+    ...expiredJson(expired),
     streams: sites.flatMap(({ states, site }) => entriesOf(states).map((one) => ({ ...one, site }))),
     account_names: shownNames().byKey,
     unreleased_losses: sites.flatMap((one) =>

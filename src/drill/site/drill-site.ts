@@ -43,6 +43,7 @@ export async function drillSite(repository: Repository, options: SiteDrillOption
       });
     }
     const selected = await selectSite(repository, options);
+    if (selected.expired) options.onExpired?.(selected.expired);
     const backup = { ...selected, neverBackedUp: await lackingBackups(repository, selected) };
     const { id = "", jwt = null } = site.accounts.find((one) => one.id === site.systemAccount) ?? {};
     if (site.operators.length === 0 || jwt === null) return await withoutOperator(repository, backup, options);

@@ -9,9 +9,10 @@ import { readRestores, restoresSince } from "../../repository/restores/restore-r
 import type { SiteRecord } from "../../repository/sites/site-records.ts";
 import { readSiteRecord } from "../../repository/sites/site-records.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
+import type { ExpiredEntry } from "../../repository/snapshots/kept-backups.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { statesOf } from "../../source/choose-state.ts";
+import { readMoment } from "../../source/choose-state.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
@@ -23,6 +24,8 @@ interface Wanted {
 
 export interface SnapshotDescription {
   readonly states: readonly StreamState[];
+  /** The streams that existed, and whose backups have expired. */
+  readonly expired: readonly ExpiredEntry[];
   /** Undefined also if the record cannot be read. */
   readonly site: SiteRecord | undefined;
   readonly isLatest: boolean;
@@ -32,22 +35,28 @@ export interface SnapshotDescription {
 
 /** Throws SNAPSHOT_NOT_FOUND. */
 export async function describeSnapshot(repository: Repository, wanted: Wanted): Promise<SnapshotDescription> {
-  const states = [...(await statesOf(repository, wanted)).values()];
+  const moment = await readMoment(repository, wanted);
+  const states = [...moment.states.values()];
+  const expired = moment.expired.filter(({ vanishedAt }) => vanishedAt === null);
   const entries = states.map(({ entry }) => entry);
   const site = await siteAt(repository, wanted).catch(
     ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING", "FILE_SYSTEM", "STORE_DENIED"),
   );
   const isLatest = wanted.snapshot === "latest" && !wanted.at;
   const restores = isLatest ? entries.flatMap(restoresSince(await readRestores(repository, { after: entries }))) : [];
-  return { states, site, isLatest, restores };
+  return { states, expired, site, isLatest, restores };
 }
 
 /** Throws SNAPSHOT_NOT_FOUND, USAGE if there is no record of the site, and what reading one throws. */
 export async function describeSite(
   repository: Repository,
   wanted: Wanted,
-): Promise<{ readonly site: SiteRecord; readonly entries: readonly StreamEntry[] }> {
-  const entries = [...(await statesOf(repository, wanted)).values()].map(({ entry }) => entry);
+): Promise<{
+  readonly site: SiteRecord;
+  readonly entries: readonly Pick<StreamEntry, "account" | "stream" | "vanishedAt">[];
+}> {
+  const { states, expired } = await readMoment(repository, wanted);
+  const entries = [...Array.from(states.values(), ({ entry }) => entry), ...expired];
   const site = await siteAt(repository, wanted);
   if (site) return { site, entries };
   throw new RelightError("USAGE", "the repository has no record of the site", {

@@ -4,10 +4,13 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
-import { type StreamState, statesOf } from "../../source/choose-state.ts";
+import { readMoment, type StreamState } from "../../source/choose-state.ts";
+import { backupExpiredError } from "../../source/expired-streams.ts";
 import { restoreWarnings } from "../../source/moment-warnings.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { isNamed, isPattern } from "../../source/select-streams.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
@@ -26,34 +29,41 @@ export interface StreamDifference extends SettingsChanges {
 }
 
 /**
- * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link statesOf} takes them. `names`: only
+ * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link readMoment} takes them. `names`: only
  * these streams, unless it is empty. `onWarning` learns what is not exact at a time, also of streams that do not
- * differ. Throws STREAM_NOT_FOUND, and what reading the repository throws.
+ * differ. `onExpired` learns which streams cannot be compared, because a backup has expired. Throws STREAM_NOT_FOUND,
+ * BACKUP_EXPIRED for a named stream, and what reading the repository throws.
  */
 export async function* diffStreams(
   repository: Repository,
   moments: readonly [before: string, after: string],
   typed: readonly string[],
   onWarning?: (stream: string, text: string) => void,
+  onExpired?: (streams: readonly StreamName[]) => void,
 ): AsyncGenerator<StreamDifference> {
-  const before = await statesOf(repository, { snapshot: moments[0] });
-  const after = await statesOf(repository, { snapshot: moments[1] });
+  const first = await readMoment(repository, { snapshot: moments[0] });
+  const second = await readMoment(repository, { snapshot: moments[1] });
+  const [before, after] = [first.states, second.states];
   const states = new Map([...before, ...after]);
-  const names = await withAccountKeys(
-    repository,
-    typed,
-    [...states.values()].map(({ entry }) => entry),
-  );
+  const known = [...Array.from(states.values(), ({ entry }) => entry), ...first.expired, ...second.expired];
+  const names = await withAccountKeys(repository, typed, known);
   for (const name of names) {
-    if ([...states.values()].some(({ entry }) => isNamed(entry, name))) continue;
-    const meant = didYouMean(
-      name,
-      [...states.values()].map(({ entry }) => entry),
-    );
-    throw new RelightError("STREAM_NOT_FOUND", `there was no stream ${name} at either time${meant}`);
+    if (known.some((entry) => isNamed(entry, name))) continue;
+    throw new RelightError("STREAM_NOT_FOUND", `there was no stream ${name} at either time${didYouMean(name, known)}`);
   }
+  const isMeant = (stream: StreamName): boolean => names.length === 0 || names.some((name) => isNamed(stream, name));
+  const expired = new Map<string, StreamName>();
+  for (const [moment, snapshot] of [[first, moments[0]] as const, [second, moments[1]] as const]) {
+    // A stream that had been deleted by then needs no backup to be compared.
+    for (const stream of moment.expired.filter((entry) => entry.vanishedAt === null && isMeant(entry))) {
+      const isRequired = !onExpired || names.some((name) => !isPattern(name) && isNamed(stream, name));
+      if (isRequired) throw await backupExpiredError(repository, [stream], { snapshot });
+      expired.set(keyOf(stream), stream);
+    }
+  }
+  if (expired.size > 0) onExpired?.([...expired.values()]);
   for (const [stream, { entry }] of [...states].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    if (names.length > 0 && !names.some((name) => isNamed(entry, name))) continue;
+    if (!isMeant(entry) || expired.has(stream)) continue;
     const [a, b] = [before.get(stream), after.get(stream)];
     if (a && b && isSameState(a, b)) continue;
     const [one, other] = [await open(repository, a), await open(repository, b)];

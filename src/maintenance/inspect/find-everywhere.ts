@@ -12,6 +12,7 @@ import { isDamage, keyOf, readableSnapshots } from "../../repository/snapshots/l
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { noBackupLeftHint } from "../../source/expired-streams.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
 import type { Context } from "../../system/context.ts";
@@ -45,7 +46,7 @@ interface Version {
 
 /**
  * Finds messages in all snapshots and the log, in ascending order within each stream. Each segment is read only once. Throws
- * STREAM_NOT_FOUND and the repository's read errors.
+ * STREAM_NOT_FOUND, BACKUP_EXPIRED and the repository's read errors.
  */
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
   const streams = await versionsOf(repository, options);
@@ -84,6 +85,7 @@ async function versionsOf(
   const names = await withAccountKeys(repository, typed);
   const streams = new Map<string, Map<string, Version>>();
   const missing = new Set(names);
+  const expired = new Set<string>();
   let newest: readonly StreamEntry[] = [];
   const skip = ({ id }: SnapshotName, error: RelightError): void => {
     if (!onDamaged) throw error;
@@ -91,6 +93,7 @@ async function versionsOf(
   };
   for await (const snapshot of readableSnapshots(repository, await repository.snapshots(), skip)) {
     newest = snapshot.streams;
+    for (const name of missing) if (snapshot.expired?.some((stream) => isNamed(stream, name))) expired.add(name);
     for (const entry of snapshot.streams) {
       const found = names.filter((one) => isNamed(entry, one));
       if (names.length > 0 && found.length === 0) continue;
@@ -101,6 +104,12 @@ async function versionsOf(
       versions.set(placeOf(entry.record), version);
       version.snapshots.push(snapshot.id);
     }
+  }
+  const withoutBackups = [...missing].find((name) => expired.has(name));
+  if (withoutBackups !== undefined) {
+    throw new RelightError("BACKUP_EXPIRED", `all backups of ${withoutBackups} have expired`, {
+      hint: noBackupLeftHint,
+    });
   }
   const meant = names.map((name) => (missing.has(name) ? streamMeant(name, newest) : name));
   if (meant.some((name, at) => name !== names[at])) return await versionsOf(repository, { streams: meant, onDamaged });

@@ -266,7 +266,11 @@ export class FactReader {
     };
     const snapshots = await lastRuns(repository, {
       withEarlier: true,
-      read: (name) => once(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
+      read: (name) => {
+        // A snapshot is read without its expired backups, so what was read depends on the expiry notes.
+        const version = [name.name, Number(name.time), ...repository.timeline.expiry.notes].join(" ");
+        return once(version, () => readUndamaged(repository, name));
+      },
     });
 
     const streams = await this.#losses.complete([...mergeEntries(snapshots).values()]);

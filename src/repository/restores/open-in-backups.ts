@@ -1,4 +1,5 @@
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
+import { hasExpiredFrom } from "../snapshots/kept-backups.ts";
 import { type LastBackups, readLastBackups } from "../snapshots/last-backups.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import { isInShard } from "../snapshots/shard.ts";
@@ -59,6 +60,8 @@ export class OpenInBackups {
       const snapshot = this.#snapshots.get(name.id);
       if (snapshot?.streams.some((one) => one.takenAt === entry.takenAt && keyOf(one) === keyOf(entry)))
         return snapshot;
+      // This may have been that run.
+      if (snapshot && hasExpiredFrom(snapshot, entry)) return undefined;
     }
     return undefined;
   }

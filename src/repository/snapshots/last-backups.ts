@@ -1,6 +1,8 @@
 import type { Catalogue } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
+import { type ExpiredEntry, findOlderBackups, readExpiredEntries, type StreamName } from "./kept-backups.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "./latest-entries.ts";
+import { isInShard } from "./shard.ts";
 import type { RunSearch } from "./shard-runs.ts";
 import { isSafetySnapshot, type Snapshot, type StreamEntry } from "./snapshot.ts";
 
@@ -12,6 +14,15 @@ export interface LastBackups {
   readonly saved: ReadonlyMap<string, StreamEntry>;
   /** The ids of the snapshots with the last backups of those streams. The newest snapshots no longer list them. */
   readonly holders: ReadonlySet<string>;
+  /** The streams whose last backup has expired. `entries` has an older backup instead, if there is one. */
+  readonly expired: ReadonlyMap<string, ExpiredEntry>;
+}
+
+export interface LastBackupSearch extends Pick<RunSearch, "until" | "isExact"> {
+  /** Safety snapshots count as backups. */
+  readonly withSafety?: boolean | undefined;
+  /** An older backup also stands in for the expired last backup of a stream that had been deleted. */
+  readonly withDeleted?: boolean | undefined;
 }
 
 /** One state of a stream, and the newest snapshot that lists it. */
@@ -23,35 +34,87 @@ interface Listed {
 }
 
 /**
- * Finds the last backups, and skips what restores have saved. It reads further snapshots only if a stream was
- * saved since its last backup. Throws the store's errors, and with `isExact` REPOSITORY_DAMAGED.
+ * Finds the last backups, and skips what restores have saved. It reads further snapshots only if a stream was saved
+ * since its last backup, or that has expired. Throws the store's errors, and with `isExact` REPOSITORY_DAMAGED.
  */
-export function readLastBackups(
-  catalogue: Catalogue,
-  search: Pick<RunSearch, "until" | "isExact"> = {},
-): Promise<LastBackups> {
+export function readLastBackups(catalogue: Catalogue, search: LastBackupSearch = {}): Promise<LastBackups> {
   return retryIfForgotten(async () => {
     const runs = await lastRuns(catalogue, search);
-    const entries = mergeEntries(runs);
-    const [saved, holders] = [new Map<string, StreamEntry>(), new Set<string>()];
-    if (![...entries.values()].some(({ isSafety }) => isSafety)) return { entries, saved, holders };
-    const states = new StatesOfStreams(entries.keys());
-    states.add(runs);
-    await readBack(catalogue, states, search);
-    for (const [key, newest] of entries) {
-      const last = states.lastBackup(key);
-      if (last?.entry.takenAt === newest.takenAt) continue;
-      saved.set(key, newest);
-      if (last === undefined) entries.delete(key);
-      else {
-        // A backup that finds the stream gone notes that on its newest entry.
-        entries.set(key, { ...last.entry, vanishedAt: last.entry.vanishedAt ?? newest.vanishedAt });
-        holders.add(last.holder);
-      }
-    }
-    return { entries, saved, holders };
+    const backups: FoundBackups = {
+      entries: mergeEntries(runs),
+      saved: new Map(),
+      holders: new Set(),
+      expired: await expiredInLastRuns(catalogue, runs),
+    };
+    const hasSafety = !search.withSafety && [...backups.entries.values()].some(({ isSafety }) => isSafety);
+    if (hasSafety) await skipSafetySnapshots(catalogue, runs, backups, search);
+    await skipExpired(catalogue, backups, search);
+    return backups;
   });
 }
+
+interface FoundBackups extends LastBackups {
+  readonly entries: Map<string, StreamEntry>;
+  readonly saved: Map<string, StreamEntry>;
+  readonly holders: Set<string>;
+  readonly expired: Map<string, ExpiredEntry>;
+}
+
+/** The backups that have expired from the newest run of their stream. */
+async function expiredInLastRuns(catalogue: Catalogue, runs: readonly Snapshot[]): Promise<Map<string, ExpiredEntry>> {
+  const expired = new Map<string, ExpiredEntry>();
+  for (const run of runs) {
+    const isLastRunOf = (stream: StreamName): boolean => runs.findLast(({ shard }) => isInShard(stream, shard)) === run;
+    const entries = await readExpiredEntries(catalogue, { ...run, expired: run.expired?.filter(isLastRunOf) });
+    for (const entry of entries) expired.set(keyOf(entry), entry);
+  }
+  return expired;
+}
+
+async function skipSafetySnapshots(
+  catalogue: Catalogue,
+  runs: readonly Snapshot[],
+  { entries, saved, holders }: FoundBackups,
+  search: LastBackupSearch,
+): Promise<void> {
+  const states = new StatesOfStreams(entries.keys());
+  states.add(runs);
+  await readBack(catalogue, states, search);
+  for (const [key, newest] of entries) {
+    const last = states.lastBackup(key);
+    if (last?.entry.takenAt === newest.takenAt) continue;
+    saved.set(key, newest);
+    if (last === undefined) entries.delete(key);
+    else {
+      entries.set(key, withVanishing(last.entry, newest));
+      holders.add(last.holder);
+    }
+  }
+}
+
+/** `readBack` stops at a snapshot without the stream, so the backups before safety snapshots are searched here too. */
+async function skipExpired(
+  catalogue: Catalogue,
+  { entries, saved, holders, expired }: FoundBackups,
+  search: LastBackupSearch,
+): Promise<void> {
+  const newest = new Map<string, ExpiredEntry>(catalogue.timeline?.expiry.isPerStream ? saved : []);
+  for (const [key, entry] of expired) if (search.withDeleted || entry.vanishedAt === null) newest.set(key, entry);
+  for (const [key, { backup, expiredAt }] of await findOlderBackups(catalogue, [...newest.values()], search)) {
+    if (expiredAt === undefined) continue;
+    const { account, stream, vanishedAt } = newest.get(key) as ExpiredEntry;
+    if (!expired.has(key)) expired.set(key, { account, stream, vanishedAt, takenAt: expiredAt });
+    if (backup === undefined) continue;
+    entries.set(key, withVanishing(backup.entry, { vanishedAt }));
+    holders.add(backup.holder);
+  }
+}
+
+/** A backup that finds the stream gone notes that on its newest entry. */
+const withVanishing = (entry: StreamEntry, newest: Pick<StreamEntry, "vanishedAt">): StreamEntry => ({
+  ...entry,
+  vanishedAt: entry.vanishedAt ?? newest.vanishedAt,
+});
 
 /** Reads older snapshots, until each stream has one from before its safety snapshots. */
 async function readBack(

@@ -11,9 +11,10 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
+import { type BackupCommand, listCommand, restoreCommand } from "../../source/expired-streams.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { repositorySources } from "../../source/repository-source.ts";
-import { findStreams, selectStreams } from "../../source/select-streams.ts";
+import { matchStreams, type StreamSelection, selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
@@ -28,7 +29,7 @@ import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
 
 /** What somebody wants back from a repository, in one account. */
-export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"> {
+export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks">, Pick<StreamSelection, "onExpired"> {
   /** `restore` creates or replaces streams. `undo` is the merge of one stream that ends its last loss. */
   readonly purpose: "restore" | "merge" | "undo";
   /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
@@ -105,7 +106,7 @@ export const statesToMerge = (
 
 /**
  * The first half of {@link chooseBackups}, which asks no server. Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS,
- * USAGE if the names are ambiguous, and the repository's read errors.
+ * BACKUP_EXPIRED, USAGE if the names are ambiguous, and the repository's read errors.
  */
 export async function selectBackups(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
   const { purpose, snapshot, at, latestAt, streams, account } = request;
@@ -120,6 +121,8 @@ export async function selectBackups(repository: Repository, request: BackupReque
     withGone,
     withSafety: purpose !== "restore",
     withAllAcks: purpose === "undo",
+    onExpired: request.onExpired,
+    backupCommand: backupCommands[purpose],
     onGone: (entries) => {
       gone = entries;
     },
@@ -136,11 +139,20 @@ export async function selectBackups(repository: Repository, request: BackupReque
   return { states: await warnOfMixedRuns(repository, states), gone: superseded.map(({ entry }) => entry) };
 }
 
+const backupCommands: Readonly<Record<BackupRequest["purpose"], BackupCommand>> = {
+  restore: restoreCommand,
+  merge: ({ snapshot, stream }) => suggested`relight restore ${snapshot} ${stream} --if-exists merge`,
+  // An undo without the request's keys would revert the whole bucket, so this only shows the backup.
+  undo: listCommand,
+};
+
 /** Whether all streams of an account are wanted, and its last backup has found none, as on a server with a new disk. */
 async function isEmptied(repository: Repository, request: BackupRequest): Promise<boolean> {
   const { purpose, snapshot, at, latestAt, streams, account } = request;
   if (purpose !== "restore" || snapshot !== "latest" || at !== undefined || streams.length > 0) return false;
-  const all = await findStreams(repository, { snapshot, latestAt, streams, withGone: true, withSafety: false });
+  const selection = { snapshot, latestAt, streams, withGone: true, withSafety: false };
+  const { states, expired } = await matchStreams(repository, selection);
+  const all = [...states, ...expired.map((entry) => ({ entry }))];
   const own = all.filter(({ entry }) => entry.account === account);
   return (own.length > 0 ? own : all).every(({ entry }) => entry.vanishedAt !== null);
 }

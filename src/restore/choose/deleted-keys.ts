@@ -5,8 +5,8 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
-import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
@@ -54,9 +54,7 @@ export async function backupsBetween(
   start: StreamEntry,
   until: string,
 ): Promise<StreamState[]> {
-  const later = (await repository.snapshots()).filter(
-    ({ time, shard }) => time.toISOString() > start.takenAt && isInShard(start, shard),
-  );
+  const later = (await snapshotsWithStream(repository, start)).filter(({ time }) => time.toISOString() > start.takenAt);
   // A snapshot is dated after the backups in it.
   const count = later.findIndex(({ time }) => time.toISOString() >= until) + 1 || later.length;
   const step = Math.ceil(count / mostBetween);

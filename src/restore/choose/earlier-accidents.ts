@@ -9,7 +9,7 @@ import {
   type EarlierStream,
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
-import { earlierStreams } from "../../source/choose-state.ts";
+import { earlierStreams } from "../../source/backups-at.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
 import { joinPurgeLoops, type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";

@@ -6,8 +6,8 @@ import { limitNames } from "../../jetstream/limit-of.ts";
 import { placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
-import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
@@ -77,9 +77,7 @@ async function statesSince(
 async function backupsAfter(repository: Repository, start: StreamEntry, last: StreamEntry): Promise<StreamState[]> {
   // Each backup of a bucket is read whole.
   if (isBucketName(start.stream)) return await backupsBetween(repository, start, last.takenAt);
-  const names = (await repository.snapshots()).filter(
-    ({ time, shard }) => time.toISOString() > start.takenAt && isInShard(start, shard),
-  );
+  const names = (await snapshotsWithStream(repository, start)).filter(({ time }) => time.toISOString() > start.takenAt);
   const entries = new Map<string, StreamEntry>();
   for await (const { streams } of readableSnapshots(repository, names)) {
     const entry = streams.find((one) => keyOf(one) === keyOf(start) && one.takenAt > start.takenAt);

@@ -1,5 +1,6 @@
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { hasExpiredFrom } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, newestRuns, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -70,7 +71,7 @@ export function endsBefore(
   return entry.takenAt < (isInShard(entry, run.shard) ? run.started : run.finished);
 }
 
-/** Undefined if its snapshot is forgotten or damaged. */
+/** Undefined if its snapshot is forgotten or damaged, or the backup has expired from it. */
 async function findRun(repository: Repository, { entry, isLatest }: StreamState): Promise<Run | undefined> {
   const names = (await repository.snapshots({ newest: isLatest })).filter(
     ({ time, shard }) => time.getTime() >= Date.parse(entry.takenAt) && isInShard(entry, shard),
@@ -78,6 +79,7 @@ async function findRun(repository: Repository, { entry, isLatest }: StreamState)
   for await (const snapshot of readableSnapshots(repository, names.slice(0, newestRuns))) {
     const hasEntry = snapshot.streams.some((one) => one.takenAt === entry.takenAt && keyOf(one) === keyOf(entry));
     if (hasEntry) return snapshot;
+    if (hasExpiredFrom(snapshot, entry)) return undefined;
   }
   return undefined;
 }

@@ -1,7 +1,7 @@
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { earlierStreams } from "../../source/choose-state.ts";
+import { earlierStreams } from "../../source/backups-at.ts";
 import { accident, type FoundAccident } from "./accident.ts";
 import type { Search } from "./search.ts";
 

@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
+import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
-import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import type { LossesInLog, Span } from "./losses-in-log.ts";
@@ -40,7 +40,7 @@ export async function* backupsNewestFirst(
   const { repository } = search;
   let later = await snapshotOf(search, last);
   yield later;
-  const names = (await repository.snapshots()).filter(({ shard }) => isInShard(last, shard));
+  const names = await snapshotsWithStream(repository, last);
   for (const name of names.slice(-maxSnapshots).reverse()) {
     const entry = (await readUndamaged(repository, name))?.streams.find((stream) => keyOf(stream) === keyOf(last));
     if (!entry || entry.takenAt >= later.entry.takenAt || isDeepStrictEqual(entry.record, later.entry.record)) continue;

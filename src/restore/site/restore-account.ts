@@ -5,7 +5,9 @@ import type { Session } from "../../jetstream/session.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import { latestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
@@ -39,6 +41,7 @@ export interface AccountRequest extends RunRequest {
 export type AccountEvent =
   | RunEvent
   | RestoreEvent
+  | ExpiredEvent
   /** These streams are left out, because the account no longer had them. */
   | { readonly kind: "gone"; readonly streams: readonly { readonly stream: string }[] }
   /** A copy has waited in vain for its origin in another shard. It gets no other result. */
@@ -49,6 +52,8 @@ export interface RestoredAccount {
   /** What `salvage` has left out. */
   readonly lost: readonly LostMessages[];
   readonly late: readonly LateShard[];
+  /** The streams that were left out, because their backups have expired. */
+  readonly expired: readonly StreamName[];
   /** The backups that were restored lack something. */
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
@@ -61,6 +66,7 @@ export interface RestoredAccount {
 interface AccountFacts {
   readonly times: Times;
   readonly gone: readonly { readonly stream: string }[];
+  readonly expired?: readonly StreamName[] | undefined;
 }
 
 /**
@@ -92,6 +98,8 @@ export async function restoreAccount(
   const { facts, shard, journal } = run;
   // Also in a merge that joins the plan of another restore, and would have brought them back by itself.
   if (facts.gone.length > 0) context.onEvent?.({ kind: "gone", streams: facts.gone });
+  const { expired = [] } = facts;
+  if (expired.length > 0) context.onEvent?.({ kind: "expired", streams: expired });
   const late = await lateAt(repository, request, facts.times);
   const account = run.part[0]?.state.entry.account ?? "";
   const results: StreamRestoreResult[] = [];
@@ -128,7 +136,7 @@ export async function restoreAccount(
       shard && !request.options.choices.dryRun ? awaitOrigins({ onEvent }, shard, streams, restored) : undefined,
     work: async ({ streams }) => (streams.size > 0 ? await restore(streams) : undefined),
   });
-  const isPartial = lost.length > 0 || mayLackStreams(request, late);
+  const isPartial = lost.length > 0 || expired.length > 0 || mayLackStreams(request, late);
   const end = await run.end(errorsOf(results));
   const report = lossReportOf(results);
   const gone = report ? facts.gone.map(({ stream }) => keyOf({ account, stream })) : [];
@@ -138,6 +146,7 @@ export async function restoreAccount(
     results: await awaitWorkersOf(context, results),
     lost,
     late,
+    expired,
     isPartial,
     route: request.route,
     shard: end,
@@ -170,8 +179,14 @@ function backupRequest(request: AccountRequest, { at, latestAt }: Times): Backup
 /** Backups go on meanwhile, and take the streams that are not back yet for deleted. So "latest" gets a time too. */
 async function choose(repository: Repository, request: AccountRequest, given: Times): Promise<Chosen<AccountFacts>> {
   const times = { ...given, latestAt: given.latestAt ?? (await latestTime(repository))?.toISOString() };
-  const { states, gone = [] } = await selectBackups(repository, backupRequest(request, times));
-  return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })) } };
+  let expired: readonly StreamName[] | undefined;
+  const { states, gone = [] } = await selectBackups(repository, {
+    ...backupRequest(request, times),
+    onExpired: (streams) => {
+      expired = streams;
+    },
+  });
+  return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })), expired } };
 }
 
 /** First the streams that need no other shard, and then the copies that do. A copy is planned when its origin is there. */

@@ -7,6 +7,8 @@ import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { statesToMerge } from "../choose/choose-backups.ts";
@@ -36,6 +38,7 @@ export interface AllAccountsRequest extends RunRequest {
 export type SiteEvent =
   | RunEvent
   | ProgressEvent
+  | ExpiredEvent
   /** `lostAt`: "latest" stops before the backups since then, which found the site empty. `lost`: see `SiteBackup`. */
   | { readonly kind: "chosen"; readonly lostAt: string | undefined; readonly lost: readonly string[] }
   | { readonly kind: "plan"; readonly plan: SitePlan; readonly leftOut: readonly Remainder[] }
@@ -47,6 +50,8 @@ export interface RestoredAccounts extends RestoredSite {
   /** What `salvage` has left out. */
   readonly lost: readonly LostMessages[];
   readonly late: readonly LateShard[];
+  /** The streams that were left out, because their backups have expired. */
+  readonly expired: readonly StreamName[];
   /** The backups that were restored lack something. */
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
@@ -87,6 +92,8 @@ export async function restoreAllAccounts(
   const backup = await backupOf({ signal }, { access, repository }, run, choices);
   const late = await lateAt(repository, request, run.facts.times);
   onEvent({ kind: "chosen", lostAt: run.facts.times.lostAt, lost: backup.lost ?? [] });
+  const { expired = [] } = backup;
+  if (expired.length > 0) onEvent({ kind: "expired", streams: expired });
   const entries = backup.states.map(({ entry }) => entry);
   const names = (await readAccountNames(repository)).among(entries);
   const placeOf = withFirst(request.options.choices.first ?? [], run.shard ? undefined : entries, (one) =>
@@ -133,7 +140,10 @@ export async function restoreAllAccounts(
   // A run that has changed nothing does not end the interrupted one.
   const shard = restored.isCarriedOut || run.shard ? await run.end(errorsAtEnd(restored, request)) : undefined;
   const isPartial =
-    lost.length > 0 || mayLackStreams(request, late) || (await lackingBackups(repository, backup)).length > 0;
+    lost.length > 0 ||
+    expired.length > 0 ||
+    mayLackStreams(request, late) ||
+    (await lackingBackups(repository, backup)).length > 0;
   const seconds = (clock.monotonic() - began) / 1_000;
   const tell = (event: StreamRestoreEvent): void => {
     if (event.kind === "notice") onEvent({ kind: "notice", text: `${event.stream}: ${event.text}` });
@@ -142,6 +152,7 @@ export async function restoreAllAccounts(
     ...(await workers.end({ signal, onEvent: tell }, restored)),
     lost,
     late,
+    expired,
     isPartial,
     route: request.route,
     shard,

@@ -5,11 +5,13 @@ import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts
 import { coverage, readTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/sites/site-records.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
-import { findStreams } from "../../source/select-streams.ts";
+import { type Moment, readMoment, type StreamState } from "../../source/choose-state.ts";
+import { restoreCommand } from "../../source/expired-streams.ts";
+import { findStreams, matchStreams } from "../../source/select-streams.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { warnOfMixedRuns } from "../choose/mixed-runs.ts";
 import { type Superseded, settleSubjects } from "../plan/settle-subjects.ts";
@@ -34,6 +36,8 @@ export interface SiteBackup {
   readonly lost?: readonly string[] | undefined;
   /** "ACCOUNT/STREAM" of those that the system account saw, and that no backup has. */
   readonly neverBackedUp?: readonly string[] | undefined;
+  /** Streams that are left out, because their backups have expired. */
+  readonly expired?: readonly StreamName[] | undefined;
 }
 
 export interface SiteSelection extends Moment {
@@ -43,7 +47,7 @@ export interface SiteSelection extends Moment {
   readonly withGone?: boolean | undefined;
 }
 
-/** Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS, and the repository's read errors. */
+/** Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, BACKUP_EXPIRED, NO_STREAMS, and the repository's read errors. */
 export async function selectSite(repository: Repository, given: SiteSelection): Promise<SiteBackup> {
   const selection: SiteSelection = {
     ...given,
@@ -51,10 +55,12 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
     finishesMerges: repository.target === repository,
   };
   const { snapshot, streams, withGone = false, latestAt } = selection;
-  const all = [...(await statesOf(repository, selection)).values()];
-  const at = selection.at ?? timeIn(snapshot) ?? (snapshot === "latest" ? latestAt : lastLook(all));
-  const [record, newest] = await Promise.all([readSiteRecord(repository, { at }), readSiteRecord(repository)]);
+  const moment = await readMoment(repository, selection);
+  const all = [...moment.states.values()];
   const entries = all.map(({ entry }) => entry);
+  const listed = [...entries, ...moment.expired];
+  const at = selection.at ?? timeIn(snapshot) ?? (snapshot === "latest" ? latestAt : lastLook(listed));
+  const [record, newest] = await Promise.all([readSiteRecord(repository, { at }), readSiteRecord(repository)]);
   const isLatest = snapshot === "latest" && selection.at === undefined;
   const losses = isLatest ? await lostWithSite(repository, entries, record) : [];
   const lost = new Set(losses.map(({ entry }) => keyOf(entry)));
@@ -67,14 +73,16 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
     (withGone || state.entry.vanishedAt === null || lost.has(keyOf(state.entry))) &&
     known.get(idOf(state))?.vanishedAt === undefined;
   const isWhole = streams.length === 0;
-  const meant = isWhole ? all.filter(isThere) : await findNamed(repository, selection, lost);
+  const { meant, expired } = isWhole
+    ? { meant: all.filter(isThere), expired: moment.expired.filter(({ vanishedAt }) => vanishedAt === null) }
+    : await findNamed(repository, selection, lost);
   const isDeleted = (entry: StreamEntry): boolean => isWhole && entry.vanishedAt !== null && !lost.has(keyOf(entry));
   const { states, superseded } = await settleSubjects(repository, meant, isDeleted);
   const ids = new Set(states.map(idOf));
   // An earlier JWT would let users in that were revoked since.
   const jwts = new Map(newest?.accounts.map((account) => [account.id, account]));
   // Alarms name the streams that were lost, and no name leads to a lost account without streams.
-  const withStreams = new Set(all.map(idOf));
+  const withStreams = new Set(listed.map(({ account }) => splitIdentity(account).account));
   const isLostAndEmpty = (id: string): boolean => isLatest && !withStreams.has(id) && !!jwts.get(id)?.vanishedAt;
   for (const { id, vanishedAt } of known.values()) if (!vanishedAt && (isWhole || isLostAndEmpty(id))) ids.add(id);
   if (ids.size === 0) {
@@ -94,7 +102,8 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
     lost: isLatest ? [...lost].filter((key) => chosen.has(key)) : undefined,
     gone: isWhole ? others.map(({ entry }) => entry) : [],
     // A record from after the moment has streams that did not exist yet.
-    neverBackedUp: isWhole && record && !(at && at < record.time) ? neverBackedUp([...known.values()], all) : [],
+    neverBackedUp: isWhole && record && !(at && at < record.time) ? neverBackedUp([...known.values()], listed) : [],
+    ...(expired.length > 0 && { expired: expired.map(({ account, stream }) => ({ account, stream })) }),
   };
 }
 
@@ -103,13 +112,17 @@ async function findNamed(
   repository: Repository,
   selection: SiteSelection,
   lost: ReadonlySet<string>,
-): Promise<readonly StreamState[]> {
-  const named = await findStreams(repository, selection);
-  if (lost.size === 0) return named;
+): Promise<{ readonly meant: readonly StreamState[]; readonly expired: readonly StreamName[] }> {
+  const expired: StreamName[] = [];
+  const named = await findStreams(repository, {
+    ...selection,
+    onExpired: (streams) => expired.push(...streams),
+    backupCommand: restoreCommand,
+  });
+  if (lost.size === 0) return { meant: named, expired };
   const keys = new Set([...lost, ...named.map(({ entry }) => keyOf(entry))]);
-  return (await findStreams(repository, { ...selection, withGone: true })).filter(({ entry }) =>
-    keys.has(keyOf(entry)),
-  );
+  const { states } = await matchStreams(repository, { ...selection, withGone: true });
+  return { meant: states.filter(({ entry }) => keys.has(keyOf(entry))), expired };
 }
 
 /** Those of `neverBackedUp` that somebody will miss, because the agent's file does not leave them out. */
@@ -153,11 +166,11 @@ export function beforeLoss(
   return first === undefined ? undefined : new Date(Date.parse(first) - 1);
 }
 
-const lastLook = (states: readonly StreamState[]): Date =>
-  new Date(states.reduce((last, { entry }) => Math.max(last, Date.parse(entry.takenAt)), 0));
+const lastLook = (entries: readonly Pick<StreamEntry, "takenAt">[]): Date =>
+  new Date(entries.reduce((last, { takenAt }) => Math.max(last, Date.parse(takenAt)), 0));
 
-function neverBackedUp(accounts: readonly RecordedAccount[], states: readonly StreamState[]): string[] {
-  const stored = new Set(states.map(({ entry }) => keyOf(entry)));
+function neverBackedUp(accounts: readonly RecordedAccount[], listed: readonly StreamName[]): string[] {
+  const stored = new Set(listed.map(keyOf));
   return accounts
     .filter(({ vanishedAt }) => vanishedAt === undefined)
     .flatMap(({ id, domains }) =>

@@ -7,12 +7,12 @@ import { continuationsOf } from "../../repository/log/latest-followed.ts";
 import { followedEntry } from "../../repository/log/log-reader.ts";
 import { isInSpans } from "../../repository/log/log-spans.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { isUnreadable, keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { onlySequences, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
-import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { earlierStreams } from "../../source/choose-state.ts";
+import { earlierStreams } from "../../source/backups-at.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
 import { hourMs } from "../../time/duration.ts";
 import { KeySelection } from "../merge/keys/key-selection.ts";
@@ -94,7 +94,7 @@ class BackupSearch {
 
   /** Returns the time of the oldest backup that was read, if a limit has ended the search. */
   async run(last: StreamEntry): Promise<string | undefined> {
-    const names = (await this.#repository.snapshots()).filter(({ shard }) => isInShard(last, shard)).reverse();
+    const names = (await snapshotsWithStream(this.#repository, last)).toReversed();
     let [snapshotCount, backupCount] = [0, 0];
     let newer: StreamEntry | undefined;
     let unchangedSinceMs = Number.POSITIVE_INFINITY;

@@ -1,10 +1,11 @@
 import { byPlace, type PiecePlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
+import type { ExpiredBackups } from "../../repository/snapshots/expired-backups.ts";
+import { mayHaveBackup } from "../../repository/snapshots/kept-backups.ts";
 import { isUnreadable, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf } from "../../repository/snapshots/record-index.ts";
 import { detectedLosses } from "../../repository/snapshots/record-losses.ts";
-import { isInShard } from "../../repository/snapshots/shard.ts";
 import { shardKey } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
@@ -53,6 +54,8 @@ export class StreamHistories {
   since = "";
   #streams = new Map<string, StreamHistory>();
   #unexpected: PastSurprise[] = [];
+  /** As of the snapshots that were read. */
+  #expired: ExpiredBackups | undefined;
   #listAgainAt = 0;
   readonly #clock: Clock;
 
@@ -81,9 +84,12 @@ export class StreamHistories {
     const all = await this.#repository.snapshots();
     const names = spreadOut(all, this.#clock.now());
     const unread = names.filter(({ id }) => !this.#read.has(id));
-    if (unread.length === 0) return this.#rest(all.length, false);
+    const { backups } = this.#repository.timeline.expiry;
+    const haveBackupsExpired = backups !== this.#expired && this.#read.size > 0;
+    this.#expired = backups;
+    if (unread.length === 0 && !haveBackupsExpired) return this.#rest(all.length, false);
     // An import or a copy has brought older ones, or the time of one was corrected.
-    if (Number(unread[0]?.time) < this.#newest) {
+    if (haveBackupsExpired || Number(unread[0]?.time) < this.#newest) {
       this.#read = new Map();
       this.#streams = new Map();
       this.#unexpected = [];
@@ -141,8 +147,8 @@ export class StreamHistories {
       let next = 0;
       stream.points = stream.points.flatMap((point, index, all) => {
         // A later snapshot holds the same state if the stream did not change until then.
-        const isPassed = ({ time, shard }: SnapshotName): boolean =>
-          Number(time) < timeOf(point.snapshot) || !isInShard(named, shard);
+        const isPassed = (name: SnapshotName): boolean =>
+          Number(name.time) < timeOf(point.snapshot) || !mayHaveBackup(this.#repository, name, named);
         while (next < names.length && isPassed(names[next] as SnapshotName)) next++;
         const kept = names[next];
         if (

@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import { deletionsAfter } from "../../../backup/loss/stream-change.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { SnapshotName } from "../../../repository/snapshots/catalogue.ts";
+import { snapshotsWithStream } from "../../../repository/snapshots/kept-backups.ts";
 import { keyOf, readUndamaged, unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
-import { isInShard } from "../../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import { RepositorySource } from "../../../source/repository-source.ts";
 import { hourMs } from "../../../time/duration.ts";
@@ -38,7 +38,7 @@ export async function findDeletionEvidence(
       continue;
     }
     const { repository, state } = source;
-    const snapshots = (await repository.snapshots()).filter(({ shard }) => isInShard(state.entry, shard));
+    const snapshots = await snapshotsWithStream(repository, state.entry);
     const earliest = await backupBeforeDeletions(repository, snapshots, state.entry);
     const detecting = await firstBackupThrough(repository, snapshots, state.entry, deletion.upTo);
     deletions.push({ ...deletion, earliest: earliest?.lastSequence });

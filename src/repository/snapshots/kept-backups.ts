@@ -1,0 +1,118 @@
+import { readAhead } from "../../system/in-parallel.ts";
+import type { Catalogue, SnapshotName } from "./catalogue.ts";
+import { keyOf, readUndamaged } from "./latest-entries.ts";
+import { isInShard } from "./shard.ts";
+import type { Snapshot, StreamEntry } from "./snapshot.ts";
+
+export type StreamName = Pick<StreamEntry, "account" | "stream">;
+
+/** A backup that retention has removed from a snapshot. */
+export interface ExpiredEntry extends StreamName {
+  /** A copied snapshot does not record it, so there this is when the run ended. */
+  readonly takenAt: string;
+  /** Null if the stream existed, and in a copied snapshot. */
+  readonly vanishedAt: string | null;
+}
+
+/** A stream's entry, and the id of a snapshot that lists it. */
+export interface KeptBackup {
+  readonly entry: StreamEntry;
+  readonly holder: string;
+}
+
+/** Whether an expiry note lists the backup. It reads nothing, and so misses what a copied snapshot never had. */
+export const isNotedExpired = (
+  { timeline }: Pick<Catalogue, "timeline">,
+  { id }: Pick<SnapshotName, "id">,
+  stream: StreamName,
+): boolean => timeline?.expiry.backups.has(id, keyOf(stream)) === true;
+
+/** Whether the stream is missing from the snapshot only because its backup has expired. Pure. */
+export const hasExpiredFrom = ({ expired = [] }: Pick<Snapshot, "expired">, { account, stream }: StreamName): boolean =>
+  expired.some((name) => name.stream === stream && name.account === account);
+
+/** False if the snapshot is of another shard, or the backup is known to have expired. */
+export const mayHaveBackup = (
+  catalogue: Pick<Catalogue, "timeline">,
+  name: SnapshotName,
+  stream: StreamName,
+): boolean => isInShard(stream, name.shard) && !isNotedExpired(catalogue, name, stream);
+
+/**
+ * The snapshots that may have a backup of the stream, oldest first. A search that reads a limited number of snapshots
+ * must use this list, or expired backups would use up its limit. Throws the store's errors.
+ */
+export async function snapshotsWithStream(catalogue: Catalogue, stream: StreamName): Promise<readonly SnapshotName[]> {
+  return (await catalogue.snapshots()).filter((name) => mayHaveBackup(catalogue, name, stream));
+}
+
+/** What a snapshot still says about its expired backups. Throws the store's errors. */
+export async function readExpiredEntries(
+  { timeline }: Pick<Catalogue, "timeline">,
+  { id, finished, expired = [] }: Snapshot,
+): Promise<readonly ExpiredEntry[]> {
+  if (expired.length === 0) return [];
+  const stored = await timeline?.stored({ id, name: `snapshots/${id}`, time: new Date(finished) });
+  const written = (stored && timeline?.corrections.snapshot(stored).streams) ?? [];
+  const entries = new Map(written.map((entry) => [keyOf(entry), entry]));
+  return expired.map(({ account, stream }) => {
+    const { takenAt = finished, vanishedAt = null } = entries.get(keyOf({ account, stream })) ?? {};
+    return { account, stream, takenAt, vanishedAt };
+  });
+}
+
+export interface OlderBackup {
+  /** Undefined if the stream has no backup left up to that time. */
+  backup?: KeptBackup;
+  /** Set if the search has passed an expired backup: the time of the newest such snapshot. */
+  expiredAt?: string;
+}
+
+interface StreamSearch {
+  readonly stream: StreamName;
+  readonly result: OlderBackup;
+  /** Snapshots after this only repeat a safety snapshot; in ms. */
+  notAfter: number;
+  /** Snapshots before this had ended when the one that was found began; in ms. */
+  notBefore: number | undefined;
+}
+
+/**
+ * Finds the last backup of each stream up to a time, as if the snapshots from which it has expired were deleted. A
+ * snapshot that does not know the stream ends its search. Skips damaged snapshots. Throws the store's errors.
+ */
+export async function findOlderBackups(
+  catalogue: Catalogue,
+  streams: readonly StreamName[],
+  { until, withSafety }: { readonly until?: Date | undefined; readonly withSafety?: boolean | undefined },
+): Promise<ReadonlyMap<string, OlderBackup>> {
+  if (streams.length === 0) return new Map();
+  const notAfter = until?.getTime() ?? Number.POSITIVE_INFINITY;
+  const searches = streams.map((stream): StreamSearch => ({ stream, result: {}, notAfter, notBefore: undefined }));
+  const names = (await catalogue.snapshots()).toReversed();
+  const searchesIn = ({ time, shard }: SnapshotName): readonly StreamSearch[] =>
+    searches.filter(
+      ({ stream, notAfter, notBefore = 0 }) => notBefore <= +time && +time <= notAfter && isInShard(stream, shard),
+    );
+  const read = async (name: SnapshotName): Promise<readonly [SnapshotName, Snapshot | undefined]> => {
+    const isNeeded = searchesIn(name).some(({ stream }) => !isNotedExpired(catalogue, name, stream));
+    return [name, isNeeded ? await readUndamaged(catalogue, name) : undefined];
+  };
+  for await (const [name, snapshot] of readAhead(names, 4, read)) {
+    if (searches.every(({ notBefore = 0 }) => +name.time < notBefore)) break;
+    const entries = new Map(snapshot?.streams.map((entry) => [keyOf(entry), entry]));
+    const expired = new Set(snapshot?.expired?.map(keyOf));
+    for (const search of searchesIn(name)) {
+      const { stream, result } = search;
+      const entry = entries.get(keyOf(stream));
+      if (expired.has(keyOf(stream)) || isNotedExpired(catalogue, name, stream)) {
+        if (search.notBefore === undefined) result.expiredAt ??= name.time.toISOString();
+      } else if (entry?.isSafety && !withSafety) search.notAfter = Date.parse(entry.takenAt);
+      else if (snapshot) {
+        search.notBefore ??= Date.parse(snapshot.started);
+        if (entry && entry.takenAt > (result.backup?.entry.takenAt ?? "")) result.backup = { entry, holder: name.id };
+      }
+    }
+  }
+  return new Map(searches.map(({ stream, result }) => [keyOf(stream), result]));
+}

@@ -1,0 +1,213 @@
+import type { Repository } from "../repository/repository.ts";
+import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
+import {
+  type ExpiredEntry,
+  isNotedExpired,
+  readExpiredEntries,
+  type StreamName,
+} from "../repository/snapshots/kept-backups.ts";
+import { type LastBackups, readLastBackups } from "../repository/snapshots/last-backups.ts";
+import { lastRepeat } from "../repository/snapshots/last-repeat.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../repository/snapshots/shard.ts";
+import { ShardCover } from "../repository/snapshots/shard-cover.ts";
+import { isSafetySnapshot, type StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { existedAt } from "./bases-at.ts";
+import type { StreamState } from "./stream-state.ts";
+
+/** The backups around a time of the store, by "ACCOUNT/STREAM". */
+export interface BackupsAround {
+  readonly states: ReadonlyMap<string, StreamState>;
+  /** The expired backups that would have been the base. `states` has an older backup of such a stream, or none. */
+  readonly expired: ReadonlyMap<string, ExpiredEntry>;
+  /** The streams whose first backup after that time has expired. */
+  readonly withExpiredNext: ReadonlySet<string>;
+}
+
+/** Finds each stream's last backup up to a time, and its next one. Throws the repository's read errors. */
+export async function backupsAt(repository: Repository, at: Date, withSafety: boolean): Promise<BackupsAround> {
+  const moment = at.toISOString();
+  const search = new NextBackupSearch(repository, await lastBackupsAt(repository, at, withSafety), { at, withSafety });
+  await search.run();
+  const { earlier, later, withEarlier, expired, expiredFirst, withExpiredNext } = search;
+  for (const [key, entry] of later) {
+    if (earlier.has(key)) continue;
+    const existed = await existedAt(repository, entry, at);
+    const expiredBase = expired.get(key);
+    // A stream that had been deleted may have been created again by then.
+    if (existed && expiredBase) expired.set(key, { ...expiredBase, vanishedAt: null });
+    if (!existed) expiredFirst.delete(key);
+    // A later backup never stands in for an expired one.
+    if (!existed || expiredBase || expiredFirst.has(key)) later.delete(key);
+  }
+  for (const [key, entry] of expiredFirst) if (!earlier.has(key)) expired.set(key, { ...entry, vanishedAt: null });
+  // After a restore the stream had what the next backup shows, and no longer what the one before it shows.
+  for (const [key, next] of later) {
+    const last = withEarlier.has(key) && earlier.get(key);
+    if (last && (await wasRestoredBetween(repository, { last, next }, moment))) earlier.delete(key);
+  }
+  // The snapshot that says that a stream vanished may be from a time after the moment.
+  const asOfThen = (entry: StreamEntry): StreamEntry =>
+    entry.vanishedAt !== null && entry.vanishedAt > moment ? { ...entry, vanishedAt: null } : entry;
+  const keys = new Set([...earlier.keys(), ...later.keys()]);
+  const states = [...keys].flatMap((key): readonly (readonly [string, StreamState])[] => {
+    const [entry, next] = [earlier.get(key), later.get(key)];
+    // The time of a backup means all of it, although the server's clock may be ahead of the store's.
+    if (entry?.takenAt === moment) return [[key, { entry: asOfThen(entry) }]];
+    if (entry) return [[key, { entry: asOfThen(entry), next, until: at }]];
+    return next ? [[key, { entry: next, until: at }]] : [];
+  });
+  return { states: new Map(states), expired, withExpiredNext };
+}
+
+type Bases = Pick<LastBackups, "entries" | "expired">;
+
+/** The last backups up to a time. The exact time of a safety snapshot names it, as its id does. */
+async function lastBackupsAt(repository: Repository, at: Date, withSafety: boolean): Promise<Bases> {
+  const search = { until: at, isExact: true, withSafety, withDeleted: true };
+  const { entries, saved, expired } = await readLastBackups(repository, search);
+  if (saved.size === 0) return { entries, expired };
+  const name = (await repository.snapshots()).find(({ time }) => time.getTime() === at.getTime());
+  const snapshot = name && (await repository.readSnapshot(name));
+  const from = snapshot && isSafetySnapshot(snapshot) ? snapshot.started : at.toISOString();
+  return { entries: new Map([...entries, ...[...saved].filter(([, { takenAt }]) => takenAt >= from)]), expired };
+}
+
+/** After so many snapshots without news of the streams that are sought, a search costs less than reading on. */
+const manyRepeats = 4;
+
+/** Reads the snapshots after a time, until each stream has its next backup. All keys are "ACCOUNT/STREAM". */
+class NextBackupSearch {
+  readonly earlier: Map<string, StreamEntry>;
+  readonly later = new Map<string, StreamEntry>();
+  /** The streams whose next backup also records earlier streams of that name. */
+  readonly withEarlier = new Set<string>();
+  readonly expired: Map<string, ExpiredEntry>;
+  /** The streams that no snapshot knows up to that time, and whose first backup after it has expired. */
+  readonly expiredFirst = new Map<string, ExpiredEntry>();
+  readonly withExpiredNext = new Set<string>();
+  readonly #repository: Repository;
+  readonly #at: Date;
+  readonly #moment: string;
+  readonly #withSafety: boolean;
+
+  constructor(
+    repository: Repository,
+    { entries, expired }: Bases,
+    { at, withSafety }: { readonly at: Date; readonly withSafety: boolean },
+  ) {
+    this.earlier = new Map(entries);
+    this.expired = new Map(expired);
+    this.#repository = repository;
+    this.#at = at;
+    this.#moment = at.toISOString();
+    this.#withSafety = withSafety;
+  }
+
+  async run(): Promise<void> {
+    const repository = this.#repository;
+    const cover = new ShardCover();
+    const names = (await repository.snapshots()).filter(({ time }) => time > this.#at);
+    let open: readonly StreamName[] = [];
+    let repeats = 0;
+    for (let index = 0; index < names.length; index++) {
+      const name = names[index] as SnapshotName;
+      // The first snapshot of a shard after the moment may have streams that no earlier one has.
+      const isFirst = cover.add(name.shard);
+      const ofShard = open.filter((stream) => isInShard(stream, name.shard));
+      if (!isFirst && ofShard.every((stream) => isNotedExpired(repository, name, stream))) {
+        for (const stream of ofShard) this.withExpiredNext.add(keyOf(stream));
+        continue;
+      }
+      await this.#read(name, isFirst);
+      const before = open.length;
+      open = this.#openStreams();
+      if (open.length === 0 && cover.isComplete) break;
+      repeats = cover.isComplete && open.length === before ? repeats + 1 : 0;
+      if (repeats < manyRepeats) continue;
+      index = await lastRepeat(repository, names, index, open);
+      repeats = 0;
+    }
+  }
+
+  #openStreams(): readonly StreamName[] {
+    const existing = [...this.earlier.values()].filter(({ vanishedAt }) => vanishedAt === null);
+    // A later snapshot may repeat the very backup that has expired from this one.
+    const unmatched = [...this.expired].flatMap(([key, entry]) =>
+      (this.earlier.get(key)?.takenAt ?? "") < entry.takenAt ? entry : [],
+    );
+    return [...existing, ...unmatched, ...this.expiredFirst.values()].filter(
+      (stream) => !this.later.has(keyOf(stream)),
+    );
+  }
+
+  async #read(name: SnapshotName, isFirst: boolean): Promise<void> {
+    const snapshot = await this.#repository.readSnapshot(name);
+    for (const entry of snapshot.streams) {
+      if (this.later.has(keyOf(entry))) continue;
+      const kept = entry.takenAt > this.#moment ? await earlierStreams(this.#repository, entry) : [];
+      if (kept.length > 0) this.withEarlier.add(keyOf(entry));
+      for (const backup of [...kept, entry]) this.#place(backup);
+    }
+    for (const key of snapshot.expired?.map(keyOf) ?? []) {
+      if (!this.later.has(key) && !this.earlier.get(key)?.vanishedAt) this.withExpiredNext.add(key);
+    }
+    for (const entry of isFirst ? await readExpiredEntries(this.#repository, snapshot) : []) this.#placeExpired(entry);
+  }
+
+  /** A run takes a while: it may have looked at some streams before the moment, and at others after it. */
+  #place(entry: StreamEntry): void {
+    const key = keyOf(entry);
+    const base = this.earlier.get(key);
+    // A safety snapshot shows what came before it, and nothing of the time after it.
+    if (entry.isSafety && !this.#withSafety && entry.takenAt < this.#moment) return;
+    if (entry.takenAt > this.#moment) this.later.set(key, this.later.get(key) ?? entry);
+    else if ((base?.takenAt ?? "") < entry.takenAt) this.earlier.set(key, entry);
+    // In a copy, only a later snapshot shows that the stream was deleted while its backups are missing.
+    else if (base?.takenAt === entry.takenAt && this.expired.has(key))
+      this.earlier.set(key, { ...base, vanishedAt: base.vanishedAt ?? entry.vanishedAt });
+  }
+
+  #placeExpired(entry: ExpiredEntry): void {
+    const key = keyOf(entry);
+    const base = this.earlier.get(key) ?? this.expired.get(key);
+    if (entry.takenAt > this.#moment) {
+      if (!base && !this.later.has(key)) this.expiredFirst.set(key, entry);
+    } else if (entry.takenAt > (base?.takenAt ?? "")) {
+      this.expired.set(key, {
+        ...entry,
+        vanishedAt: entry.vanishedAt && entry.vanishedAt <= this.#moment ? entry.vanishedAt : null,
+      });
+    }
+  }
+}
+
+/** Whether a restore after the backup `last`, and up to a moment, made the stream that `next` shows. */
+async function wasRestoredBetween(
+  repository: Repository,
+  { last, next }: { readonly last: StreamEntry; readonly next: StreamEntry },
+  moment: string,
+): Promise<boolean> {
+  const [{ restoredAt = "" } = {}] = (await repository.readRecord(next.record)).before;
+  return last.takenAt < restoredAt && restoredAt <= moment;
+}
+
+/** The streams that had this name before, oldest first. The snapshots that had them may be forgotten. */
+export async function earlierStreams(repository: Repository, entry: StreamEntry): Promise<readonly StreamEntry[]> {
+  const { before } = await repository.readRecord(entry.record);
+  const entries = before.map(async ({ record, packs }) => {
+    const { takenAt, live, through } = await repository.readRecord(record);
+    return {
+      ...entry,
+      record,
+      packs,
+      takenAt,
+      messages: live.count,
+      lastSequence: through,
+      vanishedAt: null,
+      beforeLosses: undefined,
+      isSafety: undefined,
+    };
+  });
+  return (await Promise.all(entries)).reverse();
+}
