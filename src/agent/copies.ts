@@ -1,7 +1,11 @@
 import { asRelightError, RelightError } from "../errors.ts";
 import { copySite, otherNameText } from "../maintenance/copy/copy-sites.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
+import { hasStreamRules, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
+import { ifWritable } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
+import { readSites } from "../repository/sites/site-list.ts";
 import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
 import { hiddenRulesWords, type Lifecycle, readLifecycle } from "../repository/store/lifecycle.ts";
@@ -24,14 +28,16 @@ export class Copies {
   readonly #opened = new Map<string, Repository>();
   /** When this process last read the lifecycle rules of each copy; RFC 3339. */
   readonly #rulesReadAt = new Map<string, string>();
+  /** The names of the copies in which this process has recorded the retention policy. */
+  readonly #recorded = new Set<string>();
 
   constructor(context: CopyContext) {
     this.#context = context;
   }
 
   /** Returns whether everything is there. Writes down what came of it. Throws what opening and copying throw. */
-  async run({ name, repository: settings, policy }: CopySettings): Promise<boolean> {
-    const { repository, view, tool, report, openRepository, signal } = this.#context;
+  async run({ name, repository: settings, policy: configured }: CopySettings): Promise<boolean> {
+    const { repository, view, tool, report, signal } = this.#context;
     const kind = `copy-${name}` as const;
     const place = settings.repository;
     const last = copyReport(view.facts.newest, { name, place });
@@ -39,12 +45,12 @@ export class Copies {
       report("copy", `copying everything to ${name} for the first time`);
     let { lifecycle } = last;
     try {
-      const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
-      this.#opened.set(name, whole);
-      await whole.checkPlace();
+      const whole = await this.#open(name, settings);
+      const policy = configured && (await resolveAccountNames(repository, configured));
       lifecycle = await this.#lifecycleOf(name, whole.store, lifecycle);
       // The repository's own retention goes on meanwhile.
       const { results, target } = await retryIfForgotten(() => copySite(repository, whole, { policy, tool, signal }));
+      if (!this.#recorded.has(name)) await this.#record(name, target, configured);
       const otherName = otherNameText(repository, target);
       if (otherName && results.length > 0) report("warning", otherName);
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
@@ -66,11 +72,17 @@ export class Copies {
         lifecycle,
       });
       const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
+      const removed = thinned?.removedText ?? "";
       const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";
       const ofLocks = thinned?.lockWarning ? `; ${thinned.lockWarning}` : "";
-      report("copy", `copied ${countText(copied, "snapshot")} to ${name}${deleted}${left}${ofLocks}`, undefined, {
-        failed: damaged.length > 0,
-      });
+      report(
+        "copy",
+        `copied ${countText(copied, "snapshot")} to ${name}${deleted}${removed}${left}${ofLocks}`,
+        undefined,
+        {
+          failed: damaged.length > 0,
+        },
+      );
       return damaged.length === 0;
     } catch (thrown) {
       this.#opened.delete(name);
@@ -80,6 +92,36 @@ export class Copies {
         await reportOf(repository, kind, { ...last, lifecycle, copied: 0, failure: { text, hint } }).catch(() => {});
       throw thrown;
     }
+  }
+
+  /** Protects the streams with their own retention before the next copy, which may be a day away. Never throws. */
+  async recordStreamRules({ name, repository: settings, policy }: CopySettings): Promise<void> {
+    if (!hasStreamRules(policy)) return;
+    const { repository, report, signal } = this.#context;
+    try {
+      const whole = await this.#open(name, settings);
+      const site = (await readSites(whole)).find(({ id }) => id === repository.site?.id);
+      // The first copy creates the site, and records the policy.
+      if (site) await this.#record(name, whole.ofSite(site), policy);
+    } catch (thrown) {
+      const { message, hint } = asRelightError(thrown);
+      if (!signal.aborted) report("warning", `cannot record the retention policy in copy ${name}: ${message}`, hint);
+    }
+  }
+
+  async #record(name: string, target: Repository, policy: CopySettings["policy"]): Promise<void> {
+    const recording = recordPolicy(target, policy);
+    // Without stream rules the record serves only previews, and must not fail a copy.
+    await (hasStreamRules(policy) ? recording : ifWritable(recording));
+    this.#recorded.add(name);
+  }
+
+  async #open(name: string, settings: RepositorySettings): Promise<Repository> {
+    const { repository, openRepository } = this.#context;
+    const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
+    this.#opened.set(name, whole);
+    await whole.checkPlace();
+    return whole;
   }
 
   async #lifecycleOf(name: string, store: Store, last: Lifecycle | undefined): Promise<Lifecycle | undefined> {

@@ -1,5 +1,6 @@
+import { expandAccountPattern } from "../maintenance/overview/account-patterns.ts";
 import type { SiteFacts } from "../maintenance/overview/site-facts.ts";
-import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
+import type { Targets } from "../repository/reports/targets.ts";
 import type { JobContext } from "./job-context.ts";
 
 type Patterns = Pick<Targets, "streams" | "exclude" | "expectPurges" | "expectDeletions" | "exceptions">;
@@ -17,13 +18,7 @@ export const targetsOf = ({
  */
 export function withIdentities<Given extends Patterns>(targets: Given, site: SiteFacts | undefined): Given {
   if (site === undefined) return targets;
-  const expanded = (pattern: string): readonly string[] => {
-    const slash = pattern.lastIndexOf("/");
-    if (slash < 0 || pattern.startsWith("*/")) return [pattern];
-    const fits = streamMatcher([`${pattern.slice(0, slash)}/`]);
-    const found = site.identities.filter(({ aliases }) => aliases.some((account) => fits({ account, stream: "" })));
-    return found.length > 0 ? found.map(({ identity }) => identity + pattern.slice(slash)) : [pattern];
-  };
+  const expanded = (pattern: string): readonly string[] => expandAccountPattern(pattern, site);
   return {
     ...targets,
     streams: targets.streams?.flatMap(expanded) ?? null,

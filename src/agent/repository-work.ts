@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
+import { recordPolicy } from "../maintenance/retention/recorded-policy.ts";
 import type { Targets } from "../repository/reports/targets.ts";
 import { hiddenRulesWords } from "../repository/store/lifecycle.ts";
+import { shortNameList } from "../text/text.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import type { DueWork } from "./due-work.ts";
@@ -26,6 +28,7 @@ export class RepositoryWork {
   readonly #replicas: ReplicaWatch | undefined;
   #loops: readonly (Promise<void> | undefined)[] = [];
   #hasToldOfRules = false;
+  #hasRecordedPolicy = false;
 
   constructor(context: JobContext, jobs: Jobs) {
     this.#context = context;
@@ -40,12 +43,13 @@ export class RepositoryWork {
   async start(): Promise<void> {
     const watching = this.#watch?.run();
     const unfinished = new UnfinishedWatch(this.#context).run();
+    const recording = this.#context.settings.copies.map((copy) => this.#copies.recordStreamRules(copy));
     // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
     // the first backup are sent again, so that their end is sent too.
     await this.#context.view.refresh({ atOnce: true }).catch(() => {});
     await this.#alarms.tell();
     // Alarms have their own loop, because a store that hangs blocks the scheduler's.
-    this.#loops = [watching, unfinished, this.#alarms.run()];
+    this.#loops = [watching, unfinished, this.#alarms.run(), ...recording];
   }
 
   /** Resolves some time after the signal is aborted. */
@@ -53,9 +57,10 @@ export class RepositoryWork {
     await Promise.all(this.#loops);
   }
 
-  /** Stores the targets where they changed, so that others can judge the repository, too. Throws like `Jobs.record`. */
+  /** Stores the retention policy and the targets if they have changed, for other hosts. Throws like `Jobs.record`. */
   async promise(): Promise<void> {
     const { settings, repository, view } = this.#context;
+    if (!this.#hasRecordedPolicy) await this.#jobs.record("retention policy", () => this.#recordPolicy());
     const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
     const accounts = this.#context.accounts.all.map(({ label, name }) => ({ label, name }));
     const allAccounts = settings.site?.allAccounts || undefined;
@@ -76,6 +81,18 @@ export class RepositoryWork {
       await reportOf(repository, "targets", targets);
       await view.refresh({ atOnce: true });
     });
+  }
+
+  async #recordPolicy(): Promise<void> {
+    const { settings, repository, report } = this.#context;
+    const { policy } = settings.retention;
+    const isRetentionOn = settings.targets.retainedWithinMs !== null;
+    const previous = await recordPolicy(repository, isRetentionOn ? policy : undefined);
+    this.#hasRecordedPolicy = true;
+    const patterns = new Set(policy.perStream?.map(({ match }) => match));
+    const dropped = (previous?.perStream ?? []).map(({ match }) => match).filter((match) => !patterns.has(match));
+    if (dropped.length > 0)
+      report("warning", `the configuration no longer sets retention for ${shortNameList(dropped)}`);
   }
 
   /** Begins what is due. `onVerifying` is called when a verification begins. */

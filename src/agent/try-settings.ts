@@ -115,6 +115,7 @@ export async function trySettings(
     ...ofPermissions,
     ...(source ? await otherAgent(context, source, settings, found.filter(isCovered)) : []),
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
+    ...unusedRetention(settings, named),
     ...(await tryDrills(settings, source)),
     ...missingReceiver(settings),
   ];
@@ -195,6 +196,19 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
     message + didYouMean(unused.find((one) => !one.includes("*")) ?? "", found),
     { hint: "Correct the names in `streams` and `targets`." },
   );
+}
+
+/** Only a warning, because the rules may be for a stream that is deleted, or not yet created. */
+function unusedRetention({ retention }: AgentSettings, streams: readonly Found[]): readonly Tried[] {
+  const patterns = (retention.policy.perStream ?? []).map(({ match }) => match);
+  return patterns
+    .filter((pattern) => !streams.some(streamMatcher([pattern])))
+    .map((pattern) => ({
+      what: "retention",
+      text: `no stream matches ${pattern}${didYouMean(pattern, streams)}`,
+      warning: "Check the name in `targets`. A stream that matches no pattern gets the global retention.",
+      error: undefined,
+    }));
 }
 
 /** Each stream once for each name that a person may give its account. */

@@ -2,17 +2,21 @@ import { ignoring } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
 import { isShardKind } from "../maintenance/overview/shard-facts.ts";
+import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
 import { deleteLeftLeases } from "../repository/leases/lease-objects.ts";
 import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
 import { listReports } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
-import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
+import { type ForgetPolicy, forgetBackups } from "../repository/retention/forget.ts";
+import type { RetentionPlan } from "../repository/retention/plan-retention.ts";
+import { isPerStream } from "../repository/retention/policy.ts";
 import { pruneRepository } from "../repository/retention/prune.ts";
 import { readSites } from "../repository/sites/site-list.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { deleteSpare } from "../repository/store/deletions.ts";
 import { findingsText } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
-import { countText } from "../text/text.ts";
+import { countText, groupDigits, shortCommaList } from "../text/text.ts";
 import { dayMs } from "../time/duration.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -45,7 +49,8 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
 
 /** Does the same as `thinOut`, and writes that down. */
 export async function retain({ repository, settings, signal }: UpkeepContext): Promise<UpkeepResult> {
-  const retention = await thinOut(repository, settings.retention.policy, signal);
+  const policy = await resolveAccountNames(repository, settings.retention.policy);
+  const { removedText, ...retention } = await thinOut(repository, policy, signal);
   await deleteOldReports(repository);
   const { count = 0 } = settings.shard ?? {};
   for (let index = 0; index < count; index++) {
@@ -55,21 +60,27 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
   }
   await reportOf(repository, "retention", retention);
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
-  const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB`;
+  const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}${removedText}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB`;
   const ofLocks = lockFailure?.text ?? lockWarning;
   return { text: ofLocks ? `${text}; ${ofLocks}` : text, failed: lockFailure !== undefined };
 }
 
-/** Deletes what the policy does not keep, and frees its space. */
+type ThinningResult = AgentReports["retention"] & {
+  /** For the log: "; removed 24 backups of 1 stream: APP/LOGS (24)". Empty without stream rules. */
+  readonly removedText: string;
+};
+
+/** Deletes what the policy does not keep, and frees its space. Its patterns must name accounts by identity. */
 export async function thinOut(
   repository: Repository,
   policy: ForgetPolicy,
   signal: AbortSignal,
-): Promise<AgentReports["retention"]> {
+): Promise<ThinningResult> {
   // The policy was written for the servers in the agent's file, and these may be others.
   const site = (await readSites(repository)).find(({ number }) => number === repository.site?.number);
-  if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0 };
-  const decisions = await forgetSnapshots(repository, policy);
+  if (site?.question)
+    return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0, removedText: "" };
+  const { snapshots: decisions, streams } = await forgetBackups(repository, policy);
   signal.throwIfAborted();
   const { deleted, lockFailure, lockWarning } = await pruneRepository(repository);
   signal.throwIfAborted();
@@ -80,7 +91,16 @@ export async function thinOut(
     freedBytes: deleted.bytes,
     lockFailure: lockFailure && failureOf(lockFailure),
     lockWarning,
+    removedText: isPerStream(policy) ? describeRemovals(streams) : "",
   };
+}
+
+function describeRemovals(streams: RetentionPlan["streams"]): string {
+  const affected = streams.filter(({ removed }) => removed.count > 0).sort((a, b) => b.removed.count - a.removed.count);
+  if (affected.length === 0) return "";
+  const total = affected.reduce((sum, { removed }) => sum + removed.count, 0);
+  const counts = affected.map((decision) => `${keyOf(decision)} (${groupDigits(decision.removed.count)})`);
+  return `; removed ${countText(total, "backup")} of ${countText(affected.length, "stream")}: ${shortCommaList(counts)}`;
 }
 
 async function deleteOldReports(repository: Repository): Promise<void> {

@@ -18,6 +18,8 @@ import { registerClusterWatch } from "./commands/cluster-watch.ts";
 import { registerCompletion } from "./commands/completion.ts";
 import { registerDrillCluster } from "./commands/drill-cluster.ts";
 import { registerDrillList, registerDrillRestore, registerDrillVerifyReport } from "./commands/drill-restore.ts";
+import { registerForget } from "./commands/forget.ts";
+import { registerPrune } from "./commands/prune.ts";
 import { registerRepositoryBackup } from "./commands/repository-backup.ts";
 import { registerRepositoryCheck } from "./commands/repository-check.ts";
 import { registerCopy } from "./commands/repository-copy.ts";
@@ -32,7 +34,6 @@ import {
   registerRepositoryList,
 } from "./commands/repository-messages.ts";
 import { registerExportDirectory, registerRepositoryRestore } from "./commands/repository-restore.ts";
-import { registerForget, registerPrune } from "./commands/repository-retention.ts";
 import { registerShow, registerSnapshots } from "./commands/repository-snapshots.ts";
 import { registerRepositoryStats } from "./commands/repository-stats.ts";
 import { registerThaw } from "./commands/repository-thaw.ts";

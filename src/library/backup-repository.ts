@@ -13,11 +13,13 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
+import { type RequestedPolicy, resolvePolicy } from "../maintenance/retention/resolve-policy.ts";
 import { isSiteName } from "../repository/known-site.ts";
 import { notEncrypted } from "../repository/not-encrypted.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
-import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
+import { forgetSnapshots } from "../repository/retention/forget.ts";
+import { checkPolicy } from "../repository/retention/policy.ts";
 import { pruneSites } from "../repository/retention/prune.ts";
 import { pickSite, pickSites } from "../repository/sites/pick-sites.ts";
 import { doubtAbout, questionHint, questionText } from "../repository/sites/site-questions.ts";
@@ -268,11 +270,21 @@ export class BackupRepository {
     return damages;
   }
 
-  /** Deletes the snapshots that the policy does not keep; returns their ids. The last backup of every stream stays. */
-  async forget(policy: ForgetPolicy, options: DeletionOptions = {}): Promise<readonly string[]> {
+  /**
+   * Removes the backups that the policy does not keep, and returns the ids of the snapshots that were deleted entirely.
+   * The last backup of every stream stays. So does what a stream's configured retention keeps, unless `streams` names it.
+   */
+  async forget(policy: RequestedPolicy, options: DeletionOptions = {}): Promise<readonly string[]> {
     checkOptions("the options of forget", options, optionsOf.deletion);
+    checkPolicy(policy);
+    if ("atLeast" in policy) throw new RelightError("USAGE", '"atLeast" is not a key of the policy');
+    // Resolve the names in all sites first, so that an error leaves every site unchanged.
+    const sites = await Array.fromAsync(await this.#sites(), async (site) => ({
+      site,
+      resolved: await resolvePolicy(site, policy),
+    }));
     const decisions = (
-      await Array.fromAsync(await this.#sites(), (site) => forgetSnapshots(site, policy, options))
+      await Array.fromAsync(sites, ({ site, resolved }) => forgetSnapshots(site, resolved, options))
     ).flat();
     return decisions.filter(({ reasons }) => reasons.length === 0).map(({ snapshot }) => snapshot.id);
   }

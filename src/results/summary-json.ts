@@ -13,7 +13,6 @@ import type { Removal } from "../maintenance/sites/change-site.ts";
 import type { KeptSite } from "../maintenance/sites/keep-site.ts";
 import type { SiteRow } from "../maintenance/sites/list-sites.ts";
 import type { MovedSite } from "../maintenance/sites/move-site.ts";
-import type { PruneResult } from "../repository/retention/prune.ts";
 import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
@@ -43,6 +42,7 @@ import type {
   UnreleasedLossJson,
 } from "./repository-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
+import type { ForgetJson, PruneJson } from "./retention-json.ts";
 import type { SalvageJson } from "./salvage-json.ts";
 import type { NamesJson, SiteJson } from "./site-json.ts";
 import type { RestoredSiteJson } from "./site-restore-json.ts";
@@ -152,24 +152,8 @@ interface Summaries {
       /** With --against-live. */
       readonly live?: readonly LiveStreamJson[] | undefined;
     };
-  forget: DryRun & {
-    readonly snapshots: readonly {
-      readonly id: string;
-      readonly site?: string | undefined;
-      readonly kept: boolean;
-      readonly reasons: readonly string[];
-    }[];
-  };
-  prune: DryRun &
-    Pick<PruneResult, "kept" | "deleted" | "locked"> & {
-      readonly deleted_later: PruneResult["noted"];
-      /** How many needed objects had their lock renewed. */
-      readonly locks_renewed: number;
-      /** Why needed objects may be left without a new lock. */
-      readonly lock_failure?: ErrorJson | undefined;
-      /** What the store's settings or this user's permissions rule out when locks are renewed. */
-      readonly lock_warning?: string | undefined;
-    };
+  forget: DryRun & ForgetJson;
+  prune: DryRun & PruneJson;
   thaw: DryRun & ThawResult & { /** No object waits to be thawed. */ readonly ready: boolean };
   "export-dir": DryRun &
     ExpiredJson & {

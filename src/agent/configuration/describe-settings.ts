@@ -1,7 +1,7 @@
 import { Cron } from "croner";
-import type { ForgetPolicy } from "../../repository/retention/forget.ts";
+import { describeRules } from "../../maintenance/retention/describe-rules.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
-import { countText, formatBytes, nameList, shortTextList } from "../../text/text.ts";
+import { formatBytes, nameList, shortTextList } from "../../text/text.ts";
 import { durationWords } from "../../time/duration.ts";
 import type { Schedule } from "../schedule.ts";
 import type { AgentSettings } from "./settings.ts";
@@ -18,6 +18,8 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
   const when = (schedule: Schedule, more = ""): string =>
     isNever(schedule) ? "never" : whenText(schedule, now) + more;
   const exceptions = targets.exceptions.flatMap((one) => (targetText(one) ? `${one.match}: ${targetText(one)}` : []));
+  const { perStream = [] } = retention.policy;
+  const streamRulesNote = perStream.length > 0 ? "; streams with their own retention follow that" : "";
   return [
     ...(shard ? [{ what: "shard", text: `${shardText(shard)}, one of ${shard.count} that share the streams` }] : []),
     { what: "targets", text: targetText(targets) + (exceptions.length ? `; ${shortTextList(exceptions, 10)}` : "") },
@@ -27,8 +29,12 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
       ? [{ what: "verify replicas", text: when(replicas.when, `; reads up to ${formatBytes(replicas.bytes)}`) }]
       : []),
     { what: "drill", text: when(drill) },
-    { what: "retention", text: when(retention.when, `; ${keepText(retention.policy)}`) },
-    ...copies.map((copy) => ({ what: `copy ${copy.name}`, text: when(copy.when, `; ${keepText(copy.policy)}`) })),
+    { what: "retention", text: when(retention.when, `; ${describeRules(retention.policy)}`) },
+    ...perStream.map((rules) => ({ what: "retention", text: `${rules.match}: ${describeRules(rules)}` })),
+    ...copies.map((copy) => ({
+      what: `copy ${copy.name}`,
+      text: when(copy.when, `; ${describeRules(copy.policy)}${streamRulesNote}`),
+    })),
   ];
 }
 
@@ -50,16 +56,4 @@ function whenText(schedule: Schedule, now: Date): string {
     .nextRuns(2, now)
     .map((at) => at.toLocaleString("sv", { timeZone }));
   return `by "${cron}", next at ${nameList(next)} (${timeZone})`;
-}
-
-function keepText(policy: ForgetPolicy | undefined): string {
-  if (policy === undefined) return "keeps everything";
-  const { withinMs, last, hourly: hour, daily: day, weekly: week, monthly: month } = policy;
-  return `keeps ${nameList([
-    ...(withinMs === undefined ? [] : [`all backups for ${durationWords(withinMs)}`]),
-    ...(last === undefined ? [] : [`the last ${countText(last, "backup")}`]),
-    ...Object.entries({ hour, day, week, month }).flatMap(([period, count]) =>
-      count === undefined ? [] : `one per ${period} for ${countText(count, period)}`,
-    ),
-  ])}`;
 }

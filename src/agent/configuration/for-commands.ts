@@ -1,7 +1,21 @@
+import { isMap } from "yaml";
+import { type ConfiguredPolicy, hasStreamRules } from "../../maintenance/retention/recorded-policy.ts";
 import type { FileTargets } from "../../repository/reports/targets.ts";
-import type { ConfigurationText } from "./configuration-text.ts";
-import { accountKeys, choiceKeys, copyPlaceKeys, placeKeys, promiseKeys, siteKeys, siteNameKeys } from "./keys.ts";
+import { type ConfigurationText, nameOf, plainly } from "./configuration-text.ts";
+import {
+  accountKeys,
+  choiceKeys,
+  copyPlaceKeys,
+  keepKeys,
+  keys,
+  placeKeys,
+  promiseKeys,
+  siteKeys,
+  siteNameKeys,
+  streamRetentionKeys,
+} from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
+import { copyPolicy, repositoryPolicy, retentionIsOffText, rulesIn } from "./retention.ts";
 import { copyRepositoryOf, exceptionsOf, type RepositorySettings, repositoryOf } from "./settings.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
@@ -40,4 +54,28 @@ export function readFileTargets(text: ConfigurationText): FileTargets {
   const loseAtMostMs = given["lose at most"];
   const choice = { streams: given.streams ?? null, exclude: given.exclude ?? [] };
   return { ...choice, exceptions: exceptionsOf(given), ...(loseAtMostMs !== undefined && { loseAtMostMs }) };
+}
+
+/** Whether an entry of `targets` has the key `retention`. Never throws. */
+export function setsStreamRetention(text: ConfigurationText): boolean {
+  const targets = text.nodeAt(["targets"]);
+  const entries = isMap(targets) ? targets.items.map(({ value }) => text.follow(value)) : [];
+  return entries.some((entry) => isMap(entry) && entry.items.some(({ key }) => plainly(nameOf(key)) === "retention"));
+}
+
+/** The policy of the copy whose address `isCopy` accepts, or else of the main repository. null: it keeps everything. */
+export function readRetention(text: ConfigurationText, isCopy: (address: string) => boolean): ConfiguredPolicy | null {
+  const entriesOf = <Known extends Keys>(known: Known) =>
+    optional(named("", section(known, { amongOthers: true })), "", "");
+  const values = readPart(text, {
+    retention: keys.retention,
+    targets: entriesOf(streamRetentionKeys),
+    copies: entriesOf({ repository: copyPlaceKeys.repository, ...keepKeys }),
+  });
+  const isRetentionOn = values.retention.every !== Number.POSITIVE_INFINITY;
+  if (!isRetentionOn && hasStreamRules(repositoryPolicy(values))) text.wrong(["retention"], retentionIsOffText);
+  text.throwFaults();
+  const copy = [...(values.copies?.values() ?? [])].find(({ repository }) => isCopy(repository));
+  if (copy) return copyPolicy(values, copy, { isRetentionOn }) ?? null;
+  return isRetentionOn || rulesIn(values.retention) ? repositoryPolicy(values) : null;
 }

@@ -41,20 +41,26 @@ const repositoryKeys = {
 } satisfies Keys;
 
 /** Which backups stay. */
-const keepKeys = {
+export const keepKeys = {
   "keep within": optional(time.age, "48h", "Keeps all backups younger than this."),
   "keep last": optional(of.count, "10", "Keeps the last ones."),
   "keep hourly": optional(of.count, "168", "Keeps the last one of each hour."),
   "keep daily": optional(of.count, "3650", "The same for days."),
   "keep weekly": optional(of.count, "52", "The same for weeks."),
   "keep monthly": optional(of.count, "24", "The same for months."),
+  "keep yearly": optional(of.count, "7", "The same for years."),
   "keep moments": optional(time.age, "7d", "Keeps every moment of followed streams for this long. Default: 2d."),
+} satisfies Keys;
+
+export const streamRetentionKeys = {
+  retention: optional(section(keepKeys), "", "Replaces the global retention rules for these streams."),
 } satisfies Keys;
 
 const targetKeys = {
   "lose at most": optional(time.short, "2m", "As above, for these streams."),
   "back within": optional(time.short, "10m", "As above, for these streams."),
   priority: optional(of.count, "1", "`relight restore` brings streams with a higher one back first."),
+  ...streamRetentionKeys,
 } satisfies Keys;
 
 /** The accounts, and how to connect to them. */
@@ -167,7 +173,7 @@ export const promiseKeys = {
   targets: optional(
     named("ORDERS", section(targetKeys)),
     "",
-    "Targets for single streams or patterns. If several match, the last one counts.",
+    "Targets and retention for single streams or patterns. The last match counts, separately for `retention`.",
   ),
 } satisfies Keys;
 
@@ -250,7 +256,7 @@ export const keys = {
       }),
     ),
     "",
-    "Deletes what no `keep` keeps. Default: 48h, 168 hourly and 3650 daily ones. The last backup of a stream always stays.",
+    "Deletes backups that match no `keep` rule. Default: 48h, 168 hourly and 3650 daily ones. The last backup of a stream always stays.",
   ),
   copies: optional(
     named(
@@ -264,7 +270,7 @@ export const keys = {
       { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "small letters, digits and hyphens" },
     ),
     "",
-    "Further repositories, by names that you choose. They get copies of the backups. Without a `keep` they keep what `retention` keeps.",
+    "Further repositories, by names that you choose. They get copies of the backups. Their `keep` rules replace the global ones, but not those of a stream.",
   ),
 
   alarms: usual(

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
+import { type ConfiguredPolicy, hasStreamRules } from "../../maintenance/retention/recorded-policy.ts";
 import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/reports/targets.ts";
-import type { ForgetPolicy } from "../../repository/retention/forget.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { systemClock } from "../../system/clock.ts";
@@ -8,6 +8,7 @@ import { ambiguousUnit, dayMs, durationWords, hourMs } from "../../time/duration
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";
+import { copyPolicy, repositoryPolicy, retentionIsOffText } from "./retention.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
 /** What the agent does: the configuration with all defaults. */
@@ -30,7 +31,7 @@ export interface AgentSettings extends Connections {
   readonly drill: Schedule;
   readonly drillLiftsMaxAge: boolean;
   readonly drillBytes: number | undefined;
-  readonly retention: { readonly when: Schedule; readonly policy: ForgetPolicy };
+  readonly retention: { readonly when: Schedule; readonly policy: ConfiguredPolicy };
   readonly copies: readonly CopySettings[];
   readonly alarms: Configuration["alarms"];
   readonly heartbeat: Configuration["heartbeat"];
@@ -71,7 +72,7 @@ export interface CopySettings {
   readonly repository: RepositorySettings;
   readonly when: Schedule;
   /** What it keeps; undefined: everything. */
-  readonly policy: ForgetPolicy | undefined;
+  readonly policy: ConfiguredPolicy | undefined;
 }
 
 /** `shard` replaces that of the file. Throws FILE_SYSTEM, and CONFIGURATION_INVALID with all that is wrong. */
@@ -102,11 +103,14 @@ function checkSense(
   text: ConfigurationText,
 ): void {
   if (targets.streams?.length === 0) text.wrong(["streams"], "this list is empty, so nothing would be backed up");
-  const policies = [
+  if (hasStreamRules(retention.policy) && twice(retention.when) === null) text.wrong(["retention"], retentionIsOffText);
+  const { perStream = [] } = retention.policy;
+  const policies: readonly { at: readonly string[]; policy: ConfiguredPolicy | undefined; when: Schedule }[] = [
     { at: ["retention"], policy: retention.policy, when: retention.when },
     ...copies.map(({ name, policy, when }) => ({ at: ["copies", name], policy, when })),
+    ...perStream.map(({ match, ...policy }) => ({ at: ["targets", match, "retention"], policy, when: retention.when })),
   ];
-  for (const { at, policy: { withinMs, ...counts } = {}, when } of policies) {
+  for (const { at, policy: { withinMs, perStream: _perStream, ...counts } = {}, when } of policies) {
     const node = text.nodeAt([...at, "keep within"]);
     const isOnlyRule = node !== undefined && Object.values(counts).every((count) => count === undefined);
     if (!isOnlyRule || withinMs === undefined || twice(when) === null || withinMs >= (twice(backup) ?? 0)) continue;
@@ -124,19 +128,23 @@ const leastByBackupsMs = 10_000;
 const whileFollowedMs = { usual: 5 * 60_000, most: 60 * 60_000 };
 /** So many backups fit into the time that may be lost: one may fail, and the next one may be late. */
 const backupsInTarget = 3;
-/** The default policy keeps at least one backup of each day. */
-const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 };
 
 /** The gaps of a cron schedule depend on the date. */
 const gapOf = (schedule: Schedule): number => longestGap(schedule, new Date(systemClock.now()));
 
+/** An entry with only `retention` must not hide the RPO or RTO of an earlier entry that matches too. */
+const setsOnlyRetention = ({ retention, ...others }: { readonly retention: unknown }): boolean =>
+  retention !== undefined && Object.values(others).every((value) => value === undefined);
+
 export const exceptionsOf = ({ targets }: Pick<Configuration, "targets">): Targets["exceptions"] =>
-  [...(targets ?? [])].map(([match, target]) => ({
-    match,
-    loseAtMostMs: target["lose at most"] ?? null,
-    backWithinMs: target["back within"] ?? null,
-    ...(target.priority === undefined ? {} : { priority: target.priority }),
-  }));
+  [...(targets ?? [])]
+    .filter(([, target]) => !setsOnlyRetention(target))
+    .map(([match, target]) => ({
+      match,
+      loseAtMostMs: target["lose at most"] ?? null,
+      backWithinMs: target["back within"] ?? null,
+      ...(target.priority === undefined ? {} : { priority: target.priority }),
+    }));
 
 function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
   const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
@@ -163,15 +171,14 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   const drilled = scheduleOf(drill, ["drill"], text) ?? { everyMs: 7 * dayMs };
   const retained = {
     when: scheduleOf(retention, ["retention"], text) ?? { everyMs: dayMs },
-    policy: withMoments(policyOf(retention) ?? usualPolicy, retention),
+    policy: repositoryPolicy(given),
   };
   const copies = [...(given.copies ?? [])].map(([name, copy]): CopySettings => {
-    const policy = policyOf(copy) ?? (gapOf(retained.when) < Infinity ? retained.policy : undefined);
     return {
       name,
       repository: copyRepositoryOf(copy, given),
       when: scheduleOf(copy, ["copies", name], text) ?? { everyMs: dayMs },
-      policy: policy && withMoments(policy, copy),
+      policy: copyPolicy(given, copy, { isRetentionOn: gapOf(retained.when) < Infinity }),
     };
   });
   return {
@@ -245,22 +252,6 @@ const unlockOf = (given: RepositoryKeys): Omit<RepositorySettings, "repository">
   ...(given["password command"] ? { passwordCommand: given["password command"] } : {}),
   ...(given.identity ? { identity: given.identity } : {}),
 });
-
-/** Returns undefined if the file sets none of these keys. */
-function policyOf(given: Omit<Configuration["retention"], keyof When>): ForgetPolicy | undefined {
-  const policy = {
-    withinMs: given["keep within"],
-    last: given["keep last"],
-    hourly: given["keep hourly"],
-    daily: given["keep daily"],
-    weekly: given["keep weekly"],
-    monthly: given["keep monthly"],
-  };
-  return Object.values(policy).every((rule) => rule === undefined) ? undefined : policy;
-}
-
-const withMoments = (policy: ForgetPolicy, given: Pick<Configuration["retention"], "keep moments">): ForgetPolicy =>
-  given["keep moments"] === undefined ? policy : { ...policy, momentsMs: given["keep moments"] };
 
 /** The time after which work is overdue, allowing for one missed run; null: the work never runs. */
 function twice(schedule: Schedule): number | null {

@@ -50,6 +50,7 @@ export function registerCopy(parent: Command): void {
       call: async ({ signal, onEvent, showProgress }) => {
         const { copySite, otherNameText } = await import("../../maintenance/copy/copy-sites.ts");
         const { holdsText, otherSitesText } = await import("../../maintenance/copy/not-copied.ts");
+        const { copyRecordedPolicy } = await import("../../maintenance/retention/recorded-policy.ts");
         const [{ whole, sites }, target] = [await openSites(flags), await openTarget(flags)];
         if (target.config.encryption === "none" && sites[0]?.config.encryption !== "none")
           warnOnce(`${target.store.address} is not encrypted, so the copies are stored in clear`);
@@ -65,6 +66,7 @@ export function registerCopy(parent: Command): void {
           }),
         );
         for (const [at, source] of sites.entries()) {
+          if (!dryRun && copies[at]) await copyRecordedPolicy(source, copies[at].target);
           const text = otherNameText(source, copies[at]?.target ?? source);
           if (text) warnOnce(text);
           const holds = await holdsText(source, copies[at]?.results ?? []);

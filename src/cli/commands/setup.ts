@@ -26,10 +26,10 @@ export function registerSetup(parent: Command): void {
     .command("setup")
     .summary("start here: from nothing to a proven backup")
     .description(
-      "Asks for the server, the place for the backups and where alarms go, and tries each answer. It offers to watch\n" +
-        "a cluster, to back up all accounts, to keep a second copy, and to make a user of the web UI. Then it makes the\n" +
-        "repository, its password and the agent's file, backs up, runs a drill and sends a test alarm. A second run only\n" +
-        "checks, and no file is ever overwritten.",
+      "Asks for the server, the place for the backups, where alarms go and how long to keep backups, and tries each\n" +
+        "answer. It offers to watch a cluster, to back up all accounts, to keep a second copy, and to make a user of the web\n" +
+        "UI. Then it makes the repository, its password and the agent's file, backs up, runs a drill and sends a test alarm.\n" +
+        "A second run only checks, and no file is ever overwritten.",
     )
     .addOption(flagOption("yes", "ask nothing, and take the answers from the flags"))
     .addOption(flagOption("slack"))
@@ -37,7 +37,7 @@ export function registerSetup(parent: Command): void {
     .addOption(flagOption("webhook"))
     .addOption(flagOption("alarmCommand"))
     .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
-  addFlags(command, ["testAlarm", "heartbeat", "rpo", "copyTo", "webUser"]);
+  addFlags(command, ["testAlarm", "heartbeat", "rpo", "retention", "copyTo", "webUser"]);
   addFlags(
     command,
     ["systemContext", "systemCreds", "accountContext", "allAccounts", "signingKeys"],

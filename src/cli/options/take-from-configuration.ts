@@ -9,7 +9,9 @@ import {
   readCopies,
   readFileTargets,
   readRepository,
+  readRetention,
   readSiteName,
+  setsStreamRetention,
 } from "../../agent/configuration/for-commands.ts";
 import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { ignoring, isRelightError } from "../../errors.ts";
@@ -20,6 +22,7 @@ import { commandPath } from "../command-path.ts";
 import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import { systemFlags } from "./connection-options.ts";
+import type { FileRetention } from "./file-retention.ts";
 import { systemConfiguration } from "./own-configuration.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
@@ -53,6 +56,7 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
     // A fault in the file must not hide the status.
     setConfigured(command, { fileTargets: await file().then(readFileTargets).catch(ignoring()) });
   }
+  if (name === "forget") await takeRetention(command, file, isOwnRepository);
   if (connection?.isOwnServer) {
     // Only the file says which cluster a repository belongs to, so a recovery of another cluster does not get it.
     if (opens && isForCluster && !named && !flags.backups) {
@@ -123,6 +127,25 @@ async function takeSiteSigns(
     // The parts of the file that the command needs have told their faults.
     if (!isRelightError(error)) throw error;
   }
+}
+
+/** Only for the repositories that the file names. Others have the policy that their agent has recorded. */
+async function takeRetention(
+  command: Command,
+  file: () => Promise<ConfigurationText>,
+  isOwnRepository: boolean,
+): Promise<void> {
+  const place = placeOf(command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY ?? "");
+  const isCopy = (address: string): boolean => !isOwnRepository && placeOf(address) === place;
+  const copies = isOwnRepository ? [] : await file().then(readCopies).catch(ignoring());
+  if (!isOwnRepository && !copies?.some(({ repository }) => isCopy(repository))) return;
+  const text = await file();
+  const fileRetention: FileRetention = {
+    path: text.path,
+    hasStreamRules: setsStreamRetention(text),
+    read: () => readRetention(text.withoutFaults(), isCopy),
+  };
+  setConfigured(command, { fileRetention });
 }
 
 function isMissing(path: string): boolean {

@@ -10,6 +10,7 @@ import type { ConnectionFlags } from "../../jetstream/connection/resolve-connect
 import { isStoreUrl, storeOptions } from "../../repository/store/store-kinds.ts";
 import { requirePath } from "../../system/files/require-path.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
+import type { RetentionKeys } from "./retention-keys.ts";
 
 /** Keys of the agent's file, with their values. */
 export type Keys = Readonly<Record<string, string | boolean | readonly string[] | undefined>>;
@@ -24,6 +25,8 @@ export interface Answers {
   /** The place of a second copy. */
   readonly copy?: Keys | undefined;
   readonly webUser?: string | undefined;
+  /** The keys below `retention`. Undefined: the default. */
+  readonly retention?: RetentionKeys | undefined;
   /** The servers are a cluster, so their streams may have replicas to compare. */
   readonly isCluster?: boolean | undefined;
 }
@@ -38,6 +41,7 @@ export interface Wishes {
   readonly exclude?: readonly string[] | undefined;
   readonly listen?: string | undefined;
   readonly rpo?: string | undefined;
+  readonly retention?: string | undefined;
   readonly heartbeat?: string | undefined;
   readonly copyTo?: string | undefined;
   readonly webUser?: string | undefined;
@@ -120,7 +124,7 @@ export function placeKeys(place: string, flags: RepositoryFlags): Keys {
 export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
 
 /** The agent's file, in a few lines. Pure. */
-export function fileText({ server, place, alarms, more, copy, webUser, isCluster }: Answers): string {
+export function fileText({ server, place, alarms, more, copy, webUser, retention, isCluster }: Answers): string {
   // The file would take a dollar sign for a variable. In a command, that is left to the shell.
   const literal = (key: string, value: unknown): unknown =>
     typeof value === "string" && !key.endsWith("command")
@@ -131,6 +135,7 @@ export function fileText({ server, place, alarms, more, copy, webUser, isCluster
     ...place,
     ...more,
     "lose at most": more?.["lose at most"] ?? "15m",
+    retention,
     "verify replicas": isCluster ? { every: "1h", read: "1GiB" } : undefined,
     copies: copy && { offsite: copy },
     alarms: hasAny(alarms) ? alarms : undefined,

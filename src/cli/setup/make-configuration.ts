@@ -10,6 +10,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { describeRules } from "../../maintenance/retention/describe-rules.ts";
 import { readTargets } from "../../repository/reports/targets.ts";
 import { Repository } from "../../repository/repository.ts";
 import { hasBackups, readSites } from "../../repository/sites/site-list.ts";
@@ -35,6 +36,7 @@ import {
 } from "./answers.ts";
 import { isCluster, offerAccounts, offerSystem } from "./offer-system.ts";
 import { type Questions, usualServer } from "./questions.ts";
+import { retentionKeys } from "./retention-keys.ts";
 import { secondAddress, serviceFiles } from "./service-files.ts";
 import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
 import { addWebUser } from "./web-user.ts";
@@ -160,6 +162,7 @@ async function gather(
     settingsOf({ server, place: {}, alarms: {}, more: moreKeys(wishes) }, file);
   // No question can correct these.
   settingsWith({ server: usualServer }, given.wishes);
+  if (given.wishes.retention !== undefined) retentionKeys(given.wishes.retention);
   if (given.wishes.webUser !== undefined) await userLine(given.wishes.webUser, "");
   const { server } = await settle("server", async (failure) => {
     if (questions && (failure || !isNamed)) connection = await questions.server(connection, failure);
@@ -211,5 +214,24 @@ async function gather(
     if (webUser !== undefined) await userLine(webUser, "");
     return { webUser, text: "" };
   });
-  return { server, place, alarms, more, copy, webUser, isCluster: servers.isCluster, isEmpty, isCopyEmpty, password };
+  const { retention } = await settle("retention", async () => {
+    const duration = wishes.retention ?? (await questions?.retention());
+    if (duration === undefined) return { retention: undefined, text: "" };
+    const retention = retentionKeys(duration);
+    const { policy } = settingsOf({ server, place, alarms: {}, more, retention }, file).retention;
+    return { retention, text: describeRules(policy) };
+  });
+  return {
+    server,
+    place,
+    alarms,
+    more,
+    copy,
+    webUser,
+    retention,
+    isCluster: servers.isCluster,
+    isEmpty,
+    isCopyEmpty,
+    password,
+  };
 }

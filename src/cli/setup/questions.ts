@@ -86,6 +86,18 @@ export class Questions {
     return isWanted ? await this.#type("Name of that user", "admin") : undefined;
   }
 
+  /** Returns a duration. The preselected answer is the agent's default. */
+  async retention(): Promise<string> {
+    const duration = await this.#choose("How long should Relight keep daily backups?", [
+      ["10y", "10 years"],
+      ["1y", "1 year"],
+      ["90d", "90 days"],
+      ["30d", "30 days"],
+      ["", "another duration"],
+    ]);
+    return duration || (await this.#type("Duration, such as 14d, 6mo or 7y"));
+  }
+
   async #agree(message: string): Promise<boolean> {
     return Boolean(
       await this.#choose(message, [

@@ -12,6 +12,7 @@ import { placeOf } from "../options/take-from-configuration.ts";
 import { absolute, alarmKeys, contextKey, moreKeys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
 import { usualServer } from "./questions.ts";
+import { retentionKeys } from "./retention-keys.ts";
 
 /**
  * Throws USAGE if a later run has an answer that the file lacks. Success would tell somebody that a second server or
@@ -69,7 +70,11 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
     rpo: wishes.rpo,
     listen: wishes.listen,
   });
-  const wanted = settingsOf({ server: { server: usualServer }, place: {}, alarms: alarmKeys(alarms), more }, file);
+  const retention = wishes.retention === undefined ? undefined : retentionKeys(wishes.retention);
+  const wanted = settingsOf(
+    { server: { server: usualServer }, place: {}, alarms: alarmKeys(alarms), more, retention },
+    file,
+  );
   const isAmong = (some: unknown, all: unknown): boolean =>
     [some ?? []].flat().every((one) => [all].flat().some((other) => isDeepStrictEqual(one, other)));
   const isPlace = (given: string | undefined, { repository: known }: { readonly repository: string }): boolean =>
@@ -97,6 +102,7 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
     copy: !wishes.copyTo || copies.some((one) => isPlace(wishes.copyTo, one.repository)),
     heartbeat: isAmong(wanted.heartbeat, settings.heartbeat),
     exclusion: isAmong(wanted.targets.exclude, settings.targets.exclude),
+    retention: !retention || wanted.retention.policy.daily === settings.retention.policy.daily,
     RPO: !wishes.rpo || wanted.targets.loseAtMostMs === settings.targets.loseAtMostMs,
     "user of the web UI":
       !wishes.webUser || (existsSync(users) && `\n${readFileSync(users, "utf8")}`.includes(`\n${wishes.webUser}:`)),

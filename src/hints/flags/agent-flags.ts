@@ -8,6 +8,11 @@ export const agentFlags = {
   alarmCommand: { name: "--alarm-command", value: "<command>", help: "give each alarm to this shell command" },
   heartbeat: { name: "--heartbeat", value: "<url>", help: "call this address after each backup" },
   rpo: { name: "--rpo", value: "<duration>", help: "how much may be lost at most, such as 5s (default: 15m)" },
+  retention: {
+    name: "--retention",
+    value: "<duration>",
+    help: "how long to keep daily backups, such as 90d (default: 10y)",
+  },
   copyTo: { name: "--copy-to", value: "<place>", help: "keep a second copy of the backups there" },
   webUser: { name: "--web-user", value: "<name>", help: "make a user who may undo and restore in the web UI" },
   testAlarm: { name: "--test-alarm", help: "in a later run, send the test alarm again" },

@@ -79,6 +79,7 @@ export const repositoryFlags = {
   keepDaily: { name: "--keep-daily", value: "<n>", type: "count", help: "the same for days, in UTC" },
   keepWeekly: { name: "--keep-weekly", value: "<n>", type: "count", help: "the same for weeks" },
   keepMonthly: { name: "--keep-monthly", value: "<n>", type: "count", help: "the same for months" },
+  keepYearly: { name: "--keep-yearly", value: "<n>", type: "count", help: "the same for years" },
   keepWithin: {
     name: "--keep-within",
     value: "<time>",
@@ -91,6 +92,7 @@ export const repositoryFlags = {
     type: "duration",
     help: "keep every moment of followed streams up to this age (default: 2d)",
   },
+  prune: { name: "--prune", help: "run prune afterwards, to free the space" },
   grace: {
     name: "--grace",
     value: "<time>",

@@ -1,0 +1,63 @@
+import type { ConfiguredPolicy } from "../../maintenance/retention/recorded-policy.ts";
+import type { KeepRules } from "../../repository/retention/policy.ts";
+import { dayMs } from "../../time/duration.ts";
+import type { keepKeys } from "./keys.ts";
+import type { Values } from "./kinds.ts";
+
+type KeepValues = Values<typeof keepKeys>;
+
+/** The keys of the configuration that decide what is kept. */
+export interface RetentionValues {
+  readonly retention: KeepValues;
+  readonly targets: ReadonlyMap<string, { readonly retention: KeepValues | undefined }> | undefined;
+}
+
+/** The default policy keeps at least one backup of each day. */
+export const defaultRules = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 } as const satisfies KeepRules;
+
+export const retentionIsOffText =
+  "retention is turned off, but `targets` sets it for some streams; to keep all other backups, write `retention: { keep within: 100y }`";
+
+/** The policy of the agent's own repository. Pure. */
+export function repositoryPolicy({ retention, targets }: RetentionValues): ConfiguredPolicy {
+  return withStreamRules(withMoments(rulesIn(retention) ?? defaultRules, retention), targets);
+}
+
+/** A copy's own rules replace only the global ones. Undefined: the copy keeps everything. Pure. */
+export function copyPolicy(
+  { retention, targets }: RetentionValues,
+  copy: KeepValues,
+  { isRetentionOn }: { readonly isRetentionOn: boolean },
+): ConfiguredPolicy | undefined {
+  const inherited = isRetentionOn ? repositoryPolicy({ retention, targets: undefined }) : undefined;
+  const rules = rulesIn(copy) ?? inherited;
+  return rules && withStreamRules(withMoments(rules, copy), targets);
+}
+
+/** A stream that sets only `keep moments` has the global rules for its backups. */
+function withStreamRules(globalRules: KeepRules, targets: RetentionValues["targets"]): ConfiguredPolicy {
+  const perStream = [...(targets ?? [])].flatMap(([match, { retention }]) => {
+    if (retention === undefined || isEmpty(retention)) return [];
+    return { ...withMoments(rulesIn(retention) ?? globalRules, retention), match };
+  });
+  return perStream.length > 0 ? { ...globalRules, perStream } : globalRules;
+}
+
+/** Undefined if no key selects backups. */
+export function rulesIn(values: KeepValues): KeepRules | undefined {
+  const rules = {
+    withinMs: values["keep within"],
+    last: values["keep last"],
+    hourly: values["keep hourly"],
+    daily: values["keep daily"],
+    weekly: values["keep weekly"],
+    monthly: values["keep monthly"],
+    yearly: values["keep yearly"],
+  };
+  return isEmpty(rules) ? undefined : rules;
+}
+
+const isEmpty = (values: object): boolean => Object.values(values).every((value) => value === undefined);
+
+const withMoments = (rules: KeepRules, values: KeepValues): KeepRules =>
+  values["keep moments"] === undefined ? rules : { ...rules, momentsMs: values["keep moments"] };

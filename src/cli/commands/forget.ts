@@ -1,0 +1,141 @@
+import type { Command } from "commander";
+import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import type { PruneResult } from "../../repository/retention/prune.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
+import { pruneJson } from "../../results/retention-json.ts";
+import { ambiguousUnit, durationWords } from "../../time/duration.ts";
+import type { ForgetFlags } from "../forget-sites.ts";
+import { addFlags, flagOption } from "../options/flag-option.ts";
+import { snapshotName } from "../options/moments.ts";
+import { addRepositoryOptions, examples } from "../options/repository-options.ts";
+import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
+import { typedOptions } from "../options/typed-options.ts";
+import type { ForgetReport } from "../output/forget-report.ts";
+import { printMessage, printSummary, printText } from "../output/print-text.ts";
+import type { Renderer } from "../output/renderer.ts";
+import { printSiteHeading } from "../output/site-notices.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
+import type { DryRunFlags } from "../run-command.ts";
+import { type PruneFlags, printPruneProblems, pruneFlagKeys, renderPruneResult, runPrune } from "./prune.ts";
+
+type Flags = ForgetFlags & PruneFlags & { readonly prune?: boolean };
+
+/** The reports are an event, so that they are printed before a prune that takes long or fails. */
+type ForgetEvent = { readonly keepsMs: number } | { readonly reports: readonly ForgetReport[] };
+
+interface ForgetOutcome {
+  readonly reports: readonly ForgetReport[];
+  readonly pruned?: PruneResult | undefined;
+}
+
+export function registerForget(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("forget")
+      .argument("[snapshots...]", "", (name, previous: readonly string[] = []) => [
+        ...previous,
+        timeIn(name) ? snapshotName(name) : name,
+      ])
+      .summary("delete backups by a policy, or by snapshot ids")
+      .description(
+        "Deletes the named snapshots, or the backups that match no --keep option. A stream with its own retention in the\n" +
+          "configuration also keeps what that retention keeps, unless --stream names it. Without --keep options, --stream and\n" +
+          "--dry-run use the configured policy. The last backup of every stream stays, even if the stream no longer exists.",
+      ),
+  ).addOption(
+    flagOption("stream", "only the backups of this stream: NAME, ACCOUNT/NAME or a pattern; may be repeated"),
+  );
+  addFlags(command, ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"]);
+  addFlags(command, ["keepWithin", "keepMoments", "prune", ...pruneFlagKeys])
+    .addOption(dryRunOption("say what would be deleted; change nothing"))
+    .addOption(progressOption())
+    .addOption(jsonOption())
+    .addHelpText(
+      "after",
+      examples(
+        "forget -r /backups/nats --keep-within 48h --keep-daily 14 --prune",
+        "forget --stream LOGS --keep-last 1",
+        "forget --dry-run",
+      ),
+    );
+  command.action((snapshots: readonly string[], flags: Flags) =>
+    performCommand<ForgetOutcome, ForgetEvent>(command, {
+      call: async (context) => {
+        const { checkForgetFlags, forgetInSites } = await import("../forget-sites.ts");
+        checkForgetFlags(snapshots, flags);
+        checkPruneFlags(command, flags);
+        if (flags.keepWithin !== undefined) await explainKeepWithin(context, flags.keepWithin, flags);
+        const { sites, reports } = await forgetInSites(snapshots, flags);
+        await context.onEvent({ reports });
+        if (!flags.prune || flags.dryRun) return { reports };
+        context.signal.throwIfAborted();
+        return { reports, pruned: await runPrune(context, sites, flags, { bothSteps: flags.grace === 0 }) };
+      },
+      exitCode: ({ pruned }) => pruned?.lockFailure?.exitCode ?? ExitCode.ok,
+      renderer: forgetRenderer(flags),
+    }),
+  );
+}
+
+function checkPruneFlags(command: Command, { prune }: Flags): void {
+  const typed = pruneFlagKeys.find((key) => command.getOptionValueSource(key) === "cli");
+  if (typed && !prune) throw new RelightError("USAGE", `${Flag[typed]} needs ${Flag.prune}`);
+}
+
+function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcome, ForgetEvent> {
+  return {
+    eventText: async (event) => {
+      if ("keepsMs" in event)
+        return printMessage(`Keeping all snapshots of the last ${durationWords(event.keepsMs)}.\n`);
+      const { renderForgetReport } = await import("../output/forget-report.ts");
+      const reports = event.reports.filter(({ snapshots }) => snapshots.length > 0);
+      for (const [index, report] of reports.entries()) {
+        if (report.site !== undefined && reports.length > 1) printSiteHeading(report.site, index);
+        printText(renderForgetReport(report, dryRun));
+      }
+    },
+    text: ({ pruned }) => {
+      if (pruned) printText(renderPruneResult(pruned));
+      if (dryRun) printText(prune ? "Nothing was changed, and prune was skipped.\n" : "Nothing was changed.\n");
+    },
+    json: ({ reports, pruned }, exitCode) => {
+      const streams = reports.flatMap(({ site, streams = [] }) =>
+        streams.map(({ account, stream, kept, removed, reasons }) => ({
+          site,
+          account,
+          stream,
+          kept,
+          removed,
+          reasons,
+        })),
+      );
+      printSummary("forget", exitCode, {
+        dry_run: dryRun,
+        snapshots: reports.flatMap(({ snapshots }) => snapshots),
+        streams: reports.some((report) => report.streams) ? streams : undefined,
+        changes_format: reports.some(({ changesFormat }) => changesFormat) || undefined,
+        prune: pruned && pruneJson(pruned),
+      });
+    },
+    remarks: ({ pruned }) => pruned && printPruneProblems(pruned),
+  };
+}
+
+/** "6m" is minutes here, and months in restic. On a terminal it asks before it deletes by that. Throws CANCELLED. */
+async function explainKeepWithin(
+  { signal, onEvent }: CommandContext<ForgetEvent>,
+  ms: number,
+  { dryRun, json }: DryRunFlags,
+): Promise<void> {
+  const typed = typedOptions().findLast(({ option }) => option.long === Flag.keepWithin)?.value ?? "";
+  const slip = ambiguousUnit(typed);
+  if (slip?.unit !== "m") return void onEvent({ keepsMs: ms });
+  const warning = `warning: ${Flag.keepWithin} ${typed} means ${durationWords(ms)}, as m is minutes and not months; ${slip.advice}`;
+  if (dryRun || json || !process.stdin.isTTY || !process.stderr.isTTY) {
+    printMessage(`${warning}\n`);
+    return;
+  }
+  const { confirm } = await import("../confirm.ts");
+  if (!(await confirm([warning], signal))) throw new RelightError("CANCELLED", "nothing was deleted");
+}

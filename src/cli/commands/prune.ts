@@ -1,0 +1,92 @@
+import type { Command } from "commander";
+import { ExitCode } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { PruneResult } from "../../repository/retention/prune.ts";
+import { pruneJson } from "../../results/retention-json.ts";
+import { countText, formatBytes } from "../../text/text.ts";
+import { addFlags } from "../options/flag-option.ts";
+import { openSites } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
+import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
+import { printSummary, printText, printWarning, reportError } from "../output/print-text.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
+
+export interface PruneFlags extends RepositoryFlags, ProgressFlags, DryRunFlags {
+  readonly grace: number;
+}
+
+/** `forget --prune` takes these too. */
+export const pruneFlagKeys = ["grace"] as const;
+
+export function registerPrune(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("prune")
+      .summary("delete data that no snapshot needs, in two steps")
+      .description(
+        "Deletes data that no snapshot needs. A running backup may still use that data, so the first prune only\n" +
+          "marks it. A prune after the grace period deletes it.",
+      ),
+  );
+  addFlags(command, pruneFlagKeys)
+    .addOption(dryRunOption("say what would be deleted; change nothing"))
+    .addOption(progressOption())
+    .addOption(jsonOption())
+    .addHelpText("after", examples("prune -r /backups/nats", "prune -r /backups/nats --dry-run"));
+  command.action((flags: PruneFlags) =>
+    performCommand(command, {
+      call: async (context) => await runPrune(context, (await openSites(flags)).sites, flags),
+      exitCode: ({ lockFailure }) => lockFailure?.exitCode ?? ExitCode.ok,
+      renderer: {
+        text: (result) => printText(renderPruneResult(result)),
+        json: (result, exitCode) =>
+          printSummary("prune", exitCode, { dry_run: flags.dryRun ?? false, ...pruneJson(result) }),
+        remarks: printPruneProblems,
+      },
+    }),
+  );
+}
+
+/** `bothSteps`: prunes twice, to mark the data and then delete it. */
+export async function runPrune(
+  { command, showProgress }: Pick<CommandContext, "command" | "showProgress">,
+  sites: readonly Repository[],
+  { grace, dryRun = false }: PruneFlags,
+  { bothSteps = false } = {},
+): Promise<PruneResult> {
+  const { pruneSites } = await import("../../repository/retention/prune.ts");
+  const progress = showProgress();
+  const phases = { snapshots: "reading", packs: "deleting" };
+  const prune = (): Promise<PruneResult> =>
+    pruneSites(sites, {
+      // The default must not end a longer grace that somebody has asked for.
+      graceMs: command.getOptionValueSource("grace") === "default" ? undefined : grace,
+      dryRun,
+      onProgress: (label, done, total) => progress.update({ label, phase: phases[label], done, total, counted: true }),
+    });
+  const first = await prune();
+  if (!bothSteps) return first;
+  const second = await prune();
+  return {
+    ...second,
+    deleted: { packs: first.deleted.packs + second.deleted.packs, bytes: first.deleted.bytes + second.deleted.bytes },
+    renewedLocks: first.renewedLocks + second.renewedLocks,
+  };
+}
+
+export function renderPruneResult({ kept, deleted, noted, locked, renewedLocks }: PruneResult): string {
+  const size = ({ packs, bytes }: PruneResult["kept"]): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
+  return [
+    `Needed: ${size(kept)}\nDeleted: ${size(deleted)}\nNot needed, and deleted by a later prune: ${size(noted)}\n`,
+    locked.packs > 0
+      ? `The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`
+      : "",
+    renewedLocks > 0 ? `Locked anew: ${countText(renewedLocks, "object")}\n` : "",
+  ].join("");
+}
+
+export function printPruneProblems({ lockWarning, lockFailure }: PruneResult): void {
+  if (lockWarning) printWarning(`${lockWarning}\n`);
+  if (lockFailure) reportError(lockFailure);
+}

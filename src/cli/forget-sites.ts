@@ -1,0 +1,180 @@
+import { RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
+import { hintWith } from "../hints/hint.ts";
+import { type SuggestedCommand, suggested } from "../hints/shell-command.ts";
+import { describeRules } from "../maintenance/retention/describe-rules.ts";
+import { type ConfiguredPolicy, readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { resolveAccountNames, resolveStreamNames } from "../maintenance/retention/resolve-names.ts";
+import { findLongerRules, resolvePolicy } from "../maintenance/retention/resolve-policy.ts";
+import { summarizeStreams } from "../maintenance/retention/summarize-streams.ts";
+import type { OfSite } from "../repository/repository.ts";
+import { forgetBackups } from "../repository/retention/forget.ts";
+import { type ForgetPolicy, isPerStream, type KeepRules, policyFault } from "../repository/retention/policy.ts";
+import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
+import { shortCommaList } from "../text/text.ts";
+import { type FileRetention, isSiteOfFile } from "./options/file-retention.ts";
+import { openRepository, openSites } from "./options/open-sites.ts";
+import type { RepositoryFlags } from "./options/repository-options.ts";
+import { typedOptions } from "./options/typed-options.ts";
+import { type ForgetReport, printForgetNotices } from "./output/forget-report.ts";
+import { printMessage } from "./output/print-text.ts";
+import { shownNames } from "./output/shown-names.ts";
+import { suggestSite } from "./output/suggest.ts";
+import type { DryRunFlags } from "./run-command.ts";
+
+export interface ForgetFlags extends RepositoryFlags, DryRunFlags {
+  readonly stream?: readonly string[];
+  readonly keepLast?: number;
+  readonly keepHourly?: number;
+  readonly keepDaily?: number;
+  readonly keepWeekly?: number;
+  readonly keepMonthly?: number;
+  readonly keepYearly?: number;
+  readonly keepWithin?: number;
+  readonly keepMoments?: number;
+  readonly fileRetention?: FileRetention | undefined;
+}
+
+const rulesOf = (flags: ForgetFlags): KeepRules => ({
+  last: flags.keepLast,
+  hourly: flags.keepHourly,
+  daily: flags.keepDaily,
+  weekly: flags.keepWeekly,
+  monthly: flags.keepMonthly,
+  yearly: flags.keepYearly,
+  withinMs: flags.keepWithin,
+  momentsMs: flags.keepMoments,
+});
+
+function usesConfiguredPolicy(snapshots: readonly string[], flags: ForgetFlags): boolean {
+  const hasKeepFlag = Object.values(rulesOf(flags)).some((rule) => rule !== undefined);
+  return snapshots.length === 0 && !hasKeepFlag && Boolean(flags.dryRun || flags.stream);
+}
+
+const noPolicy = (detail = ""): RelightError =>
+  new RelightError("USAGE", `no ${Flag.keep} option is given${detail}`, {
+    hint: hintWith`For example: ${exampleCommand()}`,
+  });
+
+/** The example must not widen the command to other streams, or turn a preview into a deletion. */
+const exampleCommand = (): SuggestedCommand =>
+  suggested`relight forget --keep-within 48h --keep-daily 14 --keep-monthly 12 ${{
+    typed: typedWords((flag) => flag === Flag.stream || flag === Flag.dryRun),
+  }}`;
+
+const typedWords = (isWanted: (flag: string) => boolean): readonly string[] =>
+  typedOptions().flatMap(({ option: { long = "" }, value }) =>
+    isWanted(long) ? [long, ...(value === undefined ? [] : [value])] : [],
+  );
+
+/** `forgetBackups` refuses the same. This names the flags, and comes before the question for a password. */
+export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlags): void {
+  if (usesConfiguredPolicy(snapshots, flags)) return;
+  const fault = policyFault({ ...rulesOf(flags), only: snapshots.length > 0 ? snapshots : undefined });
+  if (fault === "both") throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);
+  if (fault === "no rule") throw noPolicy();
+}
+
+interface SitePlan {
+  readonly site: OfSite;
+  readonly policy: ForgetPolicy;
+  /** The configured policy that `--stream` with keep flags overrides. */
+  readonly overridden?: ConfiguredPolicy | undefined;
+}
+
+/** Resolves the policy of every site first, so that an error there leaves all sites unchanged. */
+export async function forgetInSites(
+  snapshots: readonly string[],
+  flags: ForgetFlags,
+): Promise<{ readonly sites: readonly OfSite[]; readonly reports: readonly ForgetReport[] }> {
+  const opened = await openSites(flags);
+  // A time, "latest" or a stream's name could mean something in each site.
+  const needsOneSite = (snapshots.length > 0 || flags.stream !== undefined) && opened.sites.length > 1;
+  const sites = needsOneSite ? [await openRepository(flags)] : opened.sites;
+  const plans: SitePlan[] = [];
+  for (const site of sites) {
+    const usesFile = !opened.areMany || (await isSiteOfFile(site.site, flags.siteSigns));
+    const plan = await planSite(site, snapshots, {
+      ...flags,
+      fileRetention: usesFile ? flags.fileRetention : undefined,
+    });
+    if (plan) plans.push(plan);
+    else if (sites.length > 1) printMessage(`Skipped site ${site.site.name}: no retention policy is configured.\n`);
+  }
+  if (plans.length === 0) throw noPolicy(", and no retention policy is configured");
+  const reports = await Array.fromAsync(plans, (plan) => {
+    if (opened.areMany) suggestSite(plan.site.site.name);
+    return forgetInSite(plan, flags, needsOneSite || opened.showsNames);
+  });
+  return { sites, reports };
+}
+
+/** Undefined if the command needs a configured policy, and the site has none. */
+async function planSite(site: OfSite, snapshots: readonly string[], flags: ForgetFlags): Promise<SitePlan | undefined> {
+  const { stream: streams, fileRetention } = flags;
+  if (snapshots.length > 0) {
+    const only = await Array.fromAsync(
+      snapshots,
+      async (name) => (await findSnapshot(site, name, { exactTime: true })).id,
+    );
+    return { site, policy: await resolvePolicy(site, { only, streams }) };
+  }
+  if (usesConfiguredPolicy(snapshots, flags)) {
+    const resolvedStreams = streams && (await resolveStreamNames(site, streams));
+    const configured = await readConfiguredPolicy(site, flags);
+    if (!configured) return undefined;
+    printConfiguredPolicy(configured, fileRetention);
+    return { site, policy: { ...(await resolveAccountNames(site, configured)), streams: resolvedStreams } };
+  }
+  if (streams === undefined) {
+    const filePolicy = fileRetention?.hasStreamRules ? fileRetention.read() : undefined;
+    return { site, policy: await resolvePolicy(site, rulesOf(flags), filePolicy ?? undefined) };
+  }
+  const policy = await resolvePolicy(site, { ...rulesOf(flags), streams });
+  const configured = await readConfiguredPolicy(site, flags);
+  return { site, policy, overridden: configured ? await resolveAccountNames(site, configured) : undefined };
+}
+
+const readConfiguredPolicy = async (
+  site: OfSite,
+  { fileRetention }: ForgetFlags,
+): Promise<ConfiguredPolicy | null | undefined> =>
+  fileRetention ? fileRetention.read() : await readRecordedPolicy(site);
+
+function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | undefined): void {
+  const maxLines = 10;
+  const { perStream = [] } = policy;
+  const omitted = perStream.slice(maxLines).map(({ match }) => match);
+  const lines = [
+    file ? `Retention policy from ${file.path}:` : "Retention policy recorded by the agent:",
+    ...perStream.slice(0, maxLines).map((rules) => `  ${rules.match}: ${describeRules(rules)}`),
+    ...(omitted.length > 0 ? [`  ${shortCommaList(omitted)}: their own rules`] : []),
+    `  ${perStream.length > 0 ? "other" : "all"} streams: ${describeRules(policy)}`,
+  ];
+  printMessage(`${lines.join("\n")}\n`);
+}
+
+async function forgetInSite(
+  { site, policy, overridden }: SitePlan,
+  { dryRun = false }: ForgetFlags,
+  namesSite: boolean,
+): Promise<ForgetReport> {
+  const result = await forgetBackups(site, policy, { dryRun });
+  const name = namesSite ? site.site.name : undefined;
+  const report: ForgetReport = {
+    site: name,
+    snapshots: result.snapshots
+      .filter(({ snapshot }) => policy.only?.includes(snapshot.id) ?? true)
+      .map(({ snapshot, reasons }) => ({ id: snapshot.id, site: name, kept: reasons.length > 0, reasons })),
+    streams: isPerStream(policy) ? summarizeStreams(result, policy) : undefined,
+    changesFormat: result.changesFormat,
+    protectedRules: policy.atLeast ? findLongerRules(policy, { perStream: policy.atLeast }, result.streams) : [],
+    overriddenRules: overridden ? findLongerRules(policy, overridden, result.streams) : [],
+  };
+  const typed = typedWords((flag) => flag.startsWith(Flag.keep) || flag === Flag.dryRun);
+  printForgetNotices(report, {
+    dryRun,
+    overrideCommand: (stream) => suggested`relight forget --stream ${shownNames().inText(stream)} ${{ typed }}`,
+  });
+  return report;
+}

@@ -1,0 +1,130 @@
+import { Flag } from "../../hints/flag.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
+import { describeRules } from "../../maintenance/retention/describe-rules.ts";
+import type { LongerRules } from "../../maintenance/retention/resolve-policy.ts";
+import type { StreamSummary } from "../../maintenance/retention/summarize-streams.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { ForgetJson } from "../../results/retention-json.ts";
+import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { printNotice, printWarning } from "./print-text.ts";
+import { suggest } from "./suggest.ts";
+import { renderTable } from "./table.ts";
+
+/** What `forget` has done in one site, or would do. */
+export interface ForgetReport {
+  /** Set if the output names sites. */
+  readonly site: string | undefined;
+  readonly snapshots: ForgetJson["snapshots"];
+  /** Undefined if the policy keeps or deletes whole snapshots. */
+  readonly streams: readonly StreamSummary[] | undefined;
+  readonly changesFormat: boolean;
+  /** Configured rules that keep more than the flags, and still apply. */
+  readonly protectedRules: readonly LongerRules[];
+  /** Configured rules that keep more than the flags, which `--stream` overrides. */
+  readonly overriddenRules: readonly LongerRules[];
+}
+
+const maxRows = 25;
+const maxNotices = 5;
+
+export function renderForgetReport({ snapshots, streams }: ForgetReport, dryRun: boolean): string {
+  if (streams === undefined) {
+    const forgotten = dryRun ? "would be forgotten" : "forgotten";
+    const rows = snapshots.map(({ id, kept, reasons }) => [id, kept ? "kept" : forgotten, reasons.join(", ")]);
+    return renderTable(["Snapshot", "", "Why"], rows);
+  }
+  const affected = streams.filter(({ removed }) => removed > 0);
+  const backups = countText(sum(affected.map(({ removed }) => removed)), "backup");
+  const ofStreams = affected.length > 0 ? ` of ${countText(affected.length, "stream")}` : "";
+  const deleted = countText(snapshots.filter(({ kept }) => !kept).length, "snapshot");
+  const locked = snapshots.filter(({ reasons }) => reasons.includes("locked by the store")).length;
+  return [
+    renderStreams(streams, dryRun),
+    dryRun
+      ? `Would remove ${backups}${ofStreams}, and delete ${deleted}.\n`
+      : `Removed ${backups}${ofStreams}, and deleted ${deleted}.\n`,
+    locked > 0 ? `The store refused to delete ${countText(locked, "snapshot")}.\n` : "",
+    ...explainExtraBackups(streams),
+  ].join("");
+}
+
+const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
+
+const listStreams = (streams: readonly StreamSummary[]): string => shortNameList(streams.map(keyOf), 2);
+
+/** Many streams are grouped by their outcome. Those that lose the most backups come first. */
+function renderStreams(streams: readonly StreamSummary[], dryRun: boolean): string {
+  const sorted = streams.toSorted((a, b) => b.removed - a.removed || (keyOf(a) < keyOf(b) ? -1 : 1));
+  const outcomeOf = ({ kept, removed, reasons }: StreamSummary): string => JSON.stringify([kept, removed, reasons]);
+  const groups = [...Map.groupBy(sorted, streams.length > maxRows ? outcomeOf : keyOf).values()];
+  const rows = groups.slice(0, maxRows).map((group) => {
+    const { kept, removed, reasons } = group[0] as StreamSummary;
+    const reasonTexts = Object.entries(reasons).map(([reason, count]) => `${reason} (${groupDigits(count)})`);
+    return [shortNameList(group.map(keyOf), 1), groupDigits(kept), groupDigits(removed), reasonTexts.join(", ")];
+  });
+  const counts = (dryRun ? ["Keep", "Remove"] : ["Kept", "Removed"]).map((title) => ({ title, numbers: true }));
+  const omitted = groups.slice(maxRows).flat().length;
+  const rest = omitted > 0 ? `... and ${countText(omitted, "more stream")}. ${Flag.json} lists all.\n` : "";
+  return renderTable(["Stream", ...counts, "Kept by"], rows) + rest;
+}
+
+/** A line for each reason that keeps more than the policy, with the way to end it. */
+function explainExtraBackups(streams: readonly StreamSummary[]): readonly string[] {
+  const explain = (reason: string, text: string, advice: (example: StreamSummary) => string): readonly string[] => {
+    const matches = streams.filter(({ beyondPolicy }) => beyondPolicy.has(reason));
+    return matches[0] ? [`${text} ${listStreams(matches)}.\n   hint: ${advice(matches[0])}\n`] : [];
+  };
+  const release = (name: string | undefined): string => suggest(hintWith`${suggested`relight release ${name}`}`);
+  return [
+    ...explain(
+      "held",
+      "Holds keep more backups of",
+      ({ beyondPolicy }) => `Release each hold: ${release(beyondPolicy.get("held"))}`,
+    ),
+    ...explain(
+      "before a loss",
+      "An open data loss keeps an earlier backup of",
+      (example) => `Restore the lost data, or accept the loss: ${release(keyOf(example))}`,
+    ),
+    ...explain(
+      "last backup of a stream",
+      "Retention never removes the last backup of",
+      (example) => `If the stream was deleted or excluded on purpose: ${release(keyOf(example))}`,
+    ),
+    ...explain(
+      "followed moments",
+      "The follower's log needs more backups of",
+      () =>
+        `Add ${Flag.keepMoments} 0 to give up point-in-time restores. The log expires once a later backup covers it.`,
+    ),
+  ];
+}
+
+/** Writes to stderr, so that JSON output has them too. `overrideCommand` applies the typed flags to one stream. */
+export function printForgetNotices(
+  { protectedRules, overriddenRules, changesFormat }: ForgetReport,
+  { dryRun, overrideCommand }: { dryRun: boolean; overrideCommand: (stream: string) => SuggestedCommand },
+): void {
+  const describe = (longerRules: readonly LongerRules[]): string => {
+    const lines = longerRules
+      .slice(0, maxNotices)
+      .map(({ rules, streams }) => `\n  ${shortNameList(streams, 2)}: ${describeRules(rules)}`);
+    const omitted = longerRules.slice(maxNotices).flatMap(({ streams }) => streams).length;
+    return lines.join("") + (omitted > 0 ? `\n  ... and ${countText(omitted, "more stream")}` : "");
+  };
+  const example = protectedRules[0]?.streams[0];
+  if (example !== undefined) {
+    printNotice({
+      text: `these streams also keep what their configured retention keeps:${describe(protectedRules)}`,
+      hint: hintWith`To override it, name the stream: ${overrideCommand(example)}`,
+    });
+  }
+  if (overriddenRules.length > 0)
+    printWarning(`${Flag.stream} overrides the configured retention, which keeps more:${describe(overriddenRules)}\n`);
+  if (changesFormat) {
+    printWarning(
+      `retention per stream ${dryRun ? "would change" : "has changed"} the repository's format. Relight 1.2.0 and earlier will refuse this repository, so upgrade every host that uses it.\n`,
+    );
+  }
+}

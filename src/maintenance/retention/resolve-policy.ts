@@ -1,0 +1,76 @@
+import type { Repository } from "../../repository/repository.ts";
+import type { StreamDecision } from "../../repository/retention/plan-retention.ts";
+import {
+  type ForgetPolicy,
+  type KeepRules,
+  StreamPolicies,
+  type StreamRules,
+} from "../../repository/retention/policy.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { type ConfiguredPolicy, readRecordedPolicy } from "./recorded-policy.ts";
+import { resolveAccountNames, resolveStreamNames } from "./resolve-names.ts";
+
+/** What a caller asks `forget` to keep. */
+export type RequestedPolicy = Omit<ForgetPolicy, "atLeast">;
+
+/**
+ * Resolves the names in a request. A request for all streams also keeps what the configured stream rules keep: those
+ * that an agent has recorded, and those of `filePolicy`. Throws what resolving names and reading the record throw.
+ */
+export async function resolvePolicy(
+  repository: Repository,
+  requested: RequestedPolicy,
+  filePolicy?: ConfiguredPolicy,
+): Promise<ForgetPolicy> {
+  const policy = await resolveAccountNames(repository, requested);
+  if (policy.streams) return { ...policy, streams: await resolveStreamNames(repository, policy.streams) };
+  if (policy.only) return policy;
+  // The listing tells whether the site has the marker, and so may have recorded stream rules.
+  await repository.snapshots();
+  const recorded = repository.timeline?.expiry.isPerStream ? await readRecordedPolicy(repository) : undefined;
+  // The last match counts, so the file wins for the streams that it has rules for.
+  const perStream = [recorded ?? {}, filePolicy ?? {}].flatMap(standaloneStreamRules);
+  if (perStream.length === 0) return policy;
+  return { ...policy, atLeast: (await resolveAccountNames(repository, { perStream })).perStream };
+}
+
+/** In another policy, the rules must not inherit that policy's `momentsMs`. */
+function standaloneStreamRules(policy: ConfiguredPolicy): readonly StreamRules[] {
+  const policies = new StreamPolicies(policy);
+  return (policy.perStream ?? []).map((rules) => ({ ...rules, momentsMs: policies.momentsMsIn(rules) }));
+}
+
+/** Streams whose configured rules can keep backups that a request does not. */
+export interface LongerRules {
+  readonly rules: KeepRules;
+  /** As "ACCOUNT/STREAM". */
+  readonly streams: readonly string[];
+}
+
+/** Compares a request with `configured`, for the streams with backups that the request applies to. Pure. */
+export function findLongerRules(
+  requested: ForgetPolicy,
+  configured: ConfiguredPolicy,
+  streams: readonly StreamDecision[],
+): readonly LongerRules[] {
+  const requestedPolicies = new StreamPolicies(requested);
+  const configuredPolicies = new StreamPolicies(configured);
+  const requestedMomentsMs = requestedPolicies.momentsMsIn(requested);
+  const isLonger = (rules: KeepRules): boolean => {
+    const isEmpty = keepsAtLeast({}, rules);
+    if (isEmpty) return false;
+    return !keepsAtLeast(requested, rules) || configuredPolicies.momentsMsIn(rules) > requestedMomentsMs;
+  };
+  const pairs = streams
+    .filter((stream) => stream.kept.count + stream.removed.count > 0 && requestedPolicies.appliesTo(stream))
+    .flatMap((stream) => configuredPolicies.rulesOf(stream).map((rules) => ({ rules, key: keyOf(stream) })));
+  return [...Map.groupBy(pairs, ({ rules }) => rules)]
+    .filter(([rules]) => isLonger(rules))
+    .map(([rules, matches]) => ({ rules, streams: matches.map(({ key }) => key) }));
+}
+
+/** Compares rule by rule, so it can answer false for rules that select the same snapshots today. */
+const keepsAtLeast = (rules: KeepRules, other: KeepRules): boolean =>
+  (["last", "hourly", "daily", "weekly", "monthly", "yearly", "withinMs"] as const).every(
+    (rule) => (rules[rule] ?? 0) >= (other[rule] ?? 0),
+  );
