@@ -6,6 +6,7 @@ import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { isRelightError } from "../errors.ts";
+import { readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { newKeyPair } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
@@ -52,6 +53,7 @@ describe("copies to a further repository", () => {
     // The policy is applied once a day.
     assert.equal(await copy(), "copied 1 snapshot to offsite");
     assert.equal((await target.snapshots()).length, 3);
+    assert.deepEqual(await readRecordedPolicy(target), offsite.policy);
   });
 
   it("have all but what is damaged, and say so", async () => {

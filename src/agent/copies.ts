@@ -36,7 +36,7 @@ export class Copies {
   }
 
   /** Returns whether everything is there. Writes down what came of it. Throws what opening and copying throw. */
-  async run({ name, repository: settings, policy: configured }: CopySettings): Promise<boolean> {
+  async run({ name, repository: settings, policy: configured, maxRewriteBytes }: CopySettings): Promise<boolean> {
     const { repository, view, tool, report, signal } = this.#context;
     const kind = `copy-${name}` as const;
     const place = settings.repository;
@@ -56,7 +56,7 @@ export class Copies {
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
       const isThin = ageOf(last.retainedAt ?? "", view.now) < upkeepEveryMs;
-      const thinned = policy && !isThin ? await thinOut(target, policy, signal) : undefined;
+      const thinned = policy && !isThin ? await thinOut(target, { policy, maxRewriteBytes }, signal) : undefined;
       const there = new Set((await target.snapshots()).map(({ id }) => id));
       const newest = (await repository.snapshots()).findLast(({ id }) => there.has(id));
       const now = view.now.toISOString();
@@ -72,12 +72,12 @@ export class Copies {
         lifecycle,
       });
       const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
-      const removed = thinned?.removedText ?? "";
+      const details = thinned?.details ?? "";
       const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";
       const ofLocks = thinned?.lockWarning ? `; ${thinned.lockWarning}` : "";
       report(
         "copy",
-        `copied ${countText(copied, "snapshot")} to ${name}${deleted}${removed}${left}${ofLocks}`,
+        `copied ${countText(copied, "snapshot")} to ${name}${deleted}${details}${left}${ofLocks}`,
         undefined,
         {
           failed: damaged.length > 0,

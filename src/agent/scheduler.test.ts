@@ -8,6 +8,7 @@ import { type Watch, watchedStore } from "../../test/support/watched-store.ts";
 import { RelightError } from "../errors.ts";
 import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
+import { readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { listReports, writeReport } from "../repository/reports/reports.ts";
 import { systemClock } from "../system/clock.ts";
 import { AgentAccounts } from "./agent-accounts.ts";
@@ -78,6 +79,19 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     scheduler.backUpNow();
     await eventually(() => assert.equal(scheduler.backups.isRunning, false));
     assert.deepEqual([scheduler.backups.last?.ok, prepared.context.view.facts.streams[0]?.messages], [true, 7]);
+  });
+
+  it("RT-34: records stream rules and locks out earlier releases before its first backup", async () => {
+    await using story = await startStory();
+    const written: string[] = [];
+    const targets = "targets: { ORDERS: { retention: { keep_yearly: 7 } } }";
+    await using prepared = await prepareScheduler(story, targets, ({ name, kind }, work) => {
+      if (kind === "put") written.push(name);
+      return work();
+    });
+    await prepared.runUntil(/^backup: /m);
+    assert.deepEqual((await readRecordedPolicy(story.repository))?.perStream, [{ match: "ORDERS", yearly: 7 }]);
+    assert.match(written.join(" "), /^snapshots\/99991231\S+ reports\/\S+-retention-policy /);
   });
 
   it("raises an alarm while the store hangs", async () => {

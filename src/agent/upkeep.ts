@@ -11,12 +11,13 @@ import { type ForgetPolicy, forgetBackups } from "../repository/retention/forget
 import type { RetentionPlan } from "../repository/retention/plan-retention.ts";
 import { isPerStream } from "../repository/retention/policy.ts";
 import { pruneRepository } from "../repository/retention/prune.ts";
+import type { TrimResult } from "../repository/retention/trim-result.ts";
 import { readSites } from "../repository/sites/site-list.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { deleteSpare } from "../repository/store/deletions.ts";
 import { findingsText } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
-import { countText, groupDigits, shortCommaList } from "../text/text.ts";
+import { countText, formatBytes, groupDigits, shortCommaList } from "../text/text.ts";
 import { dayMs } from "../time/duration.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -50,7 +51,7 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
 /** Does the same as `thinOut`, and writes that down. */
 export async function retain({ repository, settings, signal }: UpkeepContext): Promise<UpkeepResult> {
   const policy = await resolveAccountNames(repository, settings.retention.policy);
-  const { removedText, ...retention } = await thinOut(repository, policy, signal);
+  const { details, ...retention } = await thinOut(repository, { ...settings.retention, policy }, signal);
   await deleteOldReports(repository);
   const { count = 0 } = settings.shard ?? {};
   for (let index = 0; index < count; index++) {
@@ -60,39 +61,43 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
   }
   await reportOf(repository, "retention", retention);
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
-  const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}${removedText}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB`;
+  const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB${details}`;
   const ofLocks = lockFailure?.text ?? lockWarning;
   return { text: ofLocks ? `${text}; ${ofLocks}` : text, failed: lockFailure !== undefined };
 }
 
 type ThinningResult = AgentReports["retention"] & {
   /** For the log: "; removed 24 backups of 1 stream: APP/LOGS (24)". Empty without stream rules. */
-  readonly removedText: string;
+  readonly details: string;
 };
 
 /** Deletes what the policy does not keep, and frees its space. Its patterns must name accounts by identity. */
 export async function thinOut(
   repository: Repository,
-  policy: ForgetPolicy,
+  { policy, maxRewriteBytes }: { readonly policy: ForgetPolicy; readonly maxRewriteBytes?: number | undefined },
   signal: AbortSignal,
 ): Promise<ThinningResult> {
   // The policy was written for the servers in the agent's file, and these may be others.
   const site = (await readSites(repository)).find(({ number }) => number === repository.site?.number);
-  if (site?.question)
-    return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0, removedText: "" };
+  if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0, details: "" };
   const { snapshots: decisions, streams } = await forgetBackups(repository, policy);
   signal.throwIfAborted();
-  const { deleted, lockFailure, lockWarning } = await pruneRepository(repository);
+  const { deleted, trimmed, lockFailure, lockWarning } = await pruneRepository(repository, { maxRewriteBytes });
   signal.throwIfAborted();
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0).length;
   return {
     forgotten,
     kept: decisions.length - forgotten,
-    freedBytes: deleted.bytes,
+    freedBytes: deleted.bytes + (trimmed?.freed.bytes ?? 0),
     lockFailure: lockFailure && failureOf(lockFailure),
     lockWarning,
-    removedText: isPerStream(policy) ? describeRemovals(streams) : "",
+    details: (isPerStream(policy) ? describeRemovals(streams) : "") + describeBacklog(trimmed),
   };
+}
+
+function describeBacklog(trimmed: TrimResult | undefined): string {
+  if (!trimmed?.deferred.packs) return "";
+  return `; ${formatBytes(trimmed.deferred.bytes)} of unused data is left for a later run (if this grows, raise \`max repack size\`)`;
 }
 
 function describeRemovals(streams: RetentionPlan["streams"]): string {

@@ -6,6 +6,7 @@ import { objectsWith } from "../../test/support/decrypt-everything.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { Following } from "../../test/support/following.ts";
 import { publishAll } from "../../test/support/publish.ts";
+import { readStream } from "../../test/support/read-stream.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
@@ -16,7 +17,7 @@ import { DiskStore } from "../repository/store/disk/disk-store.ts";
 const secret = "Ada-Lovelace-1815";
 
 describe("the steps that erase a message", () => {
-  it("RP-65: take it out of the packs, the log and a copy, and `stats` counts it until then", async () => {
+  it("RP-65: take it out of the packs, the log and a copy, and keep the history of other streams", async () => {
     await using server = await StoryServer.start("2.15");
     const { identity = "", recipient } = await newKeyPair();
     await writeFile(server.path("identity"), identity);
@@ -32,6 +33,7 @@ describe("the steps that erase a message", () => {
 
     await createStream(server.nc, { name: "S", subjects: ["S.>"] });
     await server.fill("STILL", 0.25);
+    await createStream(server.nc, { name: "OTHER", subjects: ["OTHER.>"] });
     const messages = Array.from({ length: 30 }, (_, index) => ({
       subject: "S.x",
       payload: index === 9 ? secret : "-",
@@ -39,16 +41,22 @@ describe("the steps that erase a message", () => {
     {
       await using following = await Following.start(repository, server.session);
       await publishAll(server.nc, messages);
+      await publishAll(server.nc, [{ subject: "OTHER.x", payload: "old" }]);
       await following.caughtUp("S");
+      await following.caughtUp("OTHER");
       await following.snapshot();
     }
+    const oldSnapshot = (await repository.snapshots()).at(-1)?.id ?? "";
+    const oldContents = await readStream(server.nc, "OTHER");
+    await publishAll(server.nc, [{ subject: "OTHER.x", payload: "new" }]);
     await copyAll();
     for (const store of stores) {
       const folders = (await objectsWith(store, identity, secret)).map((name) => name.split("/")[0]);
       assert.deepEqual([...new Set(folders)], ["packs", "logs"]);
     }
     await server.session.api.request("STREAM.MSG.DELETE.S", { seq: 10 });
-    const forget = (store: DiskStore) => run(store, "forget", "--keep-last", "1", "--keep-moments", "0");
+    const forget = (store: DiskStore) =>
+      run(store, "forget", "--stream", "S", "--keep-last", "1", "--keep-moments", "0");
     await run(source, "backup", "--repack", "-s", server.server.url);
     assert.equal((await deletedIn(source)).messages, 1);
     const { stdout } = await runRelight(server.directory, ["stats", ...opened(source)]);
@@ -65,6 +73,9 @@ describe("the steps that erase a message", () => {
       for (let step = 0; step < 2; step++) await run(store, "prune", "--grace", "0");
       const { messages, unlisted_bytes } = await deletedIn(store);
       assert.deepEqual([messages, unlisted_bytes, await objectsWith(store, identity, secret)], [0, 0, []]);
+      await run(store, "restore", oldSnapshot, "OTHER", "--as", "RESTORED", "-s", server.server.url);
+      assert.deepEqual((await readStream(server.nc, "RESTORED")).messages, oldContents.messages);
+      await server.session.api.deleteStream("RESTORED");
     }
   });
 });

@@ -45,7 +45,8 @@ describe("forget with retention per stream", () => {
     assert.deepEqual(await countBackups(repository), { LEDGER: 4, LOGS: 2 });
 
     const copy = await Repository.init(new DiskStore(server.path("copy")), undefined);
-    await runRelight(server.directory, ["copy", "-r", store.address, "--to", copy.store.address]);
+    const copied = await runRelight(server.directory, ["copy", "-r", store.address, "--to", copy.store.address]);
+    assert.equal(copied.code, 0, copied.stderr);
     assert.deepEqual(await readRecordedPolicy(copy), await readRecordedPolicy(repository));
 
     assert.match((await forget("--stream", "LEDGR", "--keep-last", "1")).stderr, /did you mean LEDGER\?/);

@@ -292,9 +292,9 @@ export class BackupRepository {
   /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
   async prune(options: DeletionOptions = {}): Promise<number> {
     checkOptions("the options of prune", options, optionsOf.deletion);
-    const { deleted, lockFailure } = await pruneSites(await this.#sites(), options);
+    const { deleted, trimmed, lockFailure } = await pruneSites(await this.#sites(), options);
     if (lockFailure) throw lockFailure;
-    return deleted.bytes;
+    return deleted.bytes + (trimmed?.freed.bytes ?? 0);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { PruneResult } from "../repository/retention/prune.ts";
+import type { TrimResult } from "../repository/retention/trim-result.ts";
 import { type ErrorJson, errorJson } from "./error-json.ts";
 
 export interface ForgetJson {
@@ -29,6 +30,8 @@ export interface StreamRetentionJson {
 
 export type PruneJson = Pick<PruneResult, "kept" | "deleted" | "locked"> & {
   readonly deleted_later: PruneResult["noted"];
+  /** The unused data in packs that are still needed. Only with retention per stream. */
+  readonly trimmed?: (Omit<TrimResult, "writtenBytes"> & { readonly written_bytes: number }) | undefined;
   /** How many needed objects had their lock renewed. */
   readonly locks_renewed: number;
   /** Why needed objects may be left without a new lock. */
@@ -37,11 +40,17 @@ export type PruneJson = Pick<PruneResult, "kept" | "deleted" | "locked"> & {
   readonly lock_warning?: string | undefined;
 };
 
+const trimJson = ({ writtenBytes, ...counts }: TrimResult): PruneJson["trimmed"] => ({
+  ...counts,
+  written_bytes: writtenBytes,
+});
+
 export const pruneJson = (result: PruneResult): PruneJson => ({
   kept: result.kept,
   deleted: result.deleted,
   deleted_later: result.noted,
   locked: result.locked,
+  trimmed: result.trimmed && trimJson(result.trimmed),
   locks_renewed: result.renewedLocks,
   lock_failure: result.lockFailure && errorJson(result.lockFailure),
   lock_warning: result.lockWarning,

@@ -213,7 +213,7 @@ describe("a backup only adds", () => {
     const whole = await shared.open();
     const own = whole.ofSite(siteNamed(await readSites(whole), "east"));
     const forgotten = async (): Promise<number> =>
-      (await thinOut(own, { last: 1 }, new AbortController().signal)).forgotten;
+      (await thinOut(own, { policy: { last: 1 } }, new AbortController().signal)).forgotten;
     assert.equal(await forgotten(), 0);
     await shared.ends(0, undefined, "site keep prod");
     assert.equal(await forgotten(), 1);

@@ -253,6 +253,11 @@ export const keys = {
         ...whenKeys,
         every: optional(time.longOrNever, "24h", "How often; or: never."),
         ...keepKeys,
+        "max repack size": usual(
+          of.size,
+          "50GiB",
+          "With retention per stream: how much data one run may rewrite to free space, also in each copy.",
+        ),
       }),
     ),
     "",

@@ -31,7 +31,7 @@ export interface AgentSettings extends Connections {
   readonly drill: Schedule;
   readonly drillLiftsMaxAge: boolean;
   readonly drillBytes: number | undefined;
-  readonly retention: { readonly when: Schedule; readonly policy: ConfiguredPolicy };
+  readonly retention: { readonly when: Schedule; readonly policy: ConfiguredPolicy; readonly maxRewriteBytes?: number };
   readonly copies: readonly CopySettings[];
   readonly alarms: Configuration["alarms"];
   readonly heartbeat: Configuration["heartbeat"];
@@ -73,6 +73,7 @@ export interface CopySettings {
   readonly when: Schedule;
   /** What it keeps; undefined: everything. */
   readonly policy: ConfiguredPolicy | undefined;
+  readonly maxRewriteBytes?: number;
 }
 
 /** `shard` replaces that of the file. Throws FILE_SYSTEM, and CONFIGURATION_INVALID with all that is wrong. */
@@ -172,6 +173,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   const retained = {
     when: scheduleOf(retention, ["retention"], text) ?? { everyMs: dayMs },
     policy: repositoryPolicy(given),
+    maxRewriteBytes: retention["max repack size"],
   };
   const copies = [...(given.copies ?? [])].map(([name, copy]): CopySettings => {
     return {
@@ -179,6 +181,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
       repository: copyRepositoryOf(copy, given),
       when: scheduleOf(copy, ["copies", name], text) ?? { everyMs: dayMs },
       policy: copyPolicy(given, copy, { isRetentionOn: gapOf(retained.when) < Infinity }),
+      maxRewriteBytes: retained.maxRewriteBytes,
     };
   });
   return {

@@ -1,7 +1,9 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
+import { type PackCount, sumOf, type TrimResult } from "../../repository/retention/trim-result.ts";
 import { pruneJson } from "../../results/retention-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { addFlags } from "../options/flag-option.ts";
@@ -14,10 +16,11 @@ import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 
 export interface PruneFlags extends RepositoryFlags, ProgressFlags, DryRunFlags {
   readonly grace: number;
+  readonly maxRepackSize: number;
 }
 
 /** `forget --prune` takes these too. */
-export const pruneFlagKeys = ["grace"] as const;
+export const pruneFlagKeys = ["grace", "maxRepackSize"] as const;
 
 export function registerPrune(parent: Command): void {
   const command = addRepositoryOptions(
@@ -26,7 +29,8 @@ export function registerPrune(parent: Command): void {
       .summary("delete data that no snapshot needs, in two steps")
       .description(
         "Deletes data that no snapshot needs. A running backup may still use that data, so the first prune only\n" +
-          "marks it. A prune after the grace period deletes it.",
+          "marks it. A prune after the grace period deletes it. With retention per stream, prune also rewrites the packs\n" +
+          "that are only partly used.",
       ),
   );
   addFlags(command, pruneFlagKeys)
@@ -52,38 +56,60 @@ export function registerPrune(parent: Command): void {
 export async function runPrune(
   { command, showProgress }: Pick<CommandContext, "command" | "showProgress">,
   sites: readonly Repository[],
-  { grace, dryRun = false }: PruneFlags,
+  { grace, maxRepackSize, dryRun = false }: PruneFlags,
   { bothSteps = false } = {},
 ): Promise<PruneResult> {
   const { pruneSites } = await import("../../repository/retention/prune.ts");
   const progress = showProgress();
   const phases = { snapshots: "reading", packs: "deleting" };
-  const prune = (): Promise<PruneResult> =>
+  const prune = (maxRewriteBytes: number): Promise<PruneResult> =>
     pruneSites(sites, {
       // The default must not end a longer grace that somebody has asked for.
       graceMs: command.getOptionValueSource("grace") === "default" ? undefined : grace,
+      maxRewriteBytes,
       dryRun,
       onProgress: (label, done, total) => progress.update({ label, phase: phases[label], done, total, counted: true }),
     });
-  const first = await prune();
-  if (!bothSteps) return first;
-  const second = await prune();
-  return {
-    ...second,
-    deleted: { packs: first.deleted.packs + second.deleted.packs, bytes: first.deleted.bytes + second.deleted.bytes },
-    renewedLocks: first.renewedLocks + second.renewedLocks,
-  };
+  const first = await prune(maxRepackSize);
+  return bothSteps ? combineSteps(first, await prune(0)) : first;
 }
 
-export function renderPruneResult({ kept, deleted, noted, locked, renewedLocks }: PruneResult): string {
-  const size = ({ packs, bytes }: PruneResult["kept"]): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
+function combineSteps(first: PruneResult, second: PruneResult): PruneResult {
+  const trimmed = first.trimmed &&
+    second.trimmed && {
+      ...second.trimmed,
+      freed: sumOf([first.trimmed.freed, second.trimmed.freed]),
+      writtenBytes: first.trimmed.writtenBytes,
+    };
+  const deleted = sumOf([first.deleted, second.deleted]);
+  return { ...second, deleted, trimmed, renewedLocks: first.renewedLocks + second.renewedLocks };
+}
+
+const size = ({ packs, bytes }: PackCount): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
+
+export function renderPruneResult({ kept, deleted, noted, locked, trimmed, renewedLocks }: PruneResult): string {
   return [
     `Needed: ${size(kept)}\nDeleted: ${size(deleted)}\nNot needed, and deleted by a later prune: ${size(noted)}\n`,
     locked.packs > 0
       ? `The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`
       : "",
+    trimmed ? renderTrimResult(trimmed) : "",
     renewedLocks > 0 ? `Locked anew: ${countText(renewedLocks, "object")}\n` : "",
   ].join("");
+}
+
+function renderTrimResult({ freed, pending, locked, deferred, writtenBytes }: TrimResult): string {
+  const rows = [
+    ["Freed", freed],
+    ["Freed by a later prune", pending],
+    ["Locked by the store", locked],
+    ["Not rewritten yet", deferred],
+  ] as const;
+  const lines = rows.filter(([, { packs }]) => packs > 0).map(([label, count]) => `  ${label}: ${size(count)}\n`);
+  if (lines.length === 0) return "";
+  const written = writtenBytes > 0 ? `  Rewritten data: ${formatBytes(writtenBytes)}\n` : "";
+  const hint = deferred.packs > 0 ? `   hint: Run prune again, or raise ${Flag.maxRepackSize}.\n` : "";
+  return `Unused data in shared packs:\n${lines.join("")}${written}${hint}`;
 }
 
 export function printPruneProblems({ lockWarning, lockFailure }: PruneResult): void {

@@ -100,6 +100,13 @@ export const repositoryFlags = {
     default: "24h",
     help: "time between the two steps, also for data that is marked already",
   },
+  maxRepackSize: {
+    name: "--max-repack-size",
+    value: "<size>",
+    type: "size",
+    default: "1GiB",
+    help: "stop rewriting partly used packs after this much data",
+  },
   thorough: { name: "--thorough", help: "also test the store in depth, and print a report that is fit for a bug" },
   snapshot: { name: "--snapshot", value: "<id>", type: "snapshot", help: "search only this snapshot" },
   toOtherSite: {

@@ -22,6 +22,13 @@ const reportKind = "retention-policy";
 export const hasStreamRules = (policy: ConfiguredPolicy | null | undefined): boolean =>
   Boolean(policy?.perStream?.length);
 
+/** Stream rules are recorded only after the marker, so other sites need not read the record. */
+export async function mayHaveStreamRules(repository: Repository): Promise<boolean> {
+  // The listing refreshes the timeline.
+  await repository.snapshots();
+  return repository.timeline?.expiry.isPerStream === true;
+}
+
 /** Undefined if no agent has recorded one. Throws REPOSITORY_DAMAGED, because a guess could delete a stream's history. */
 export async function readRecordedPolicy(repository: Repository): Promise<ConfiguredPolicy | null | undefined> {
   const newest = (await listReports(repository, reportKind)).at(-1);
@@ -47,7 +54,7 @@ export async function recordPolicy(
 
 /** Passes stream rules on to a copy, unless an agent or another source has recorded a policy there. */
 export async function copyRecordedPolicy(source: Repository, target: Repository): Promise<void> {
-  if (!source.timeline?.expiry.isPerStream) return;
+  if (!(await mayHaveStreamRules(source))) return;
   const policy = await readRecordedPolicy(source);
   const previous = await readIntactRecord(target);
   const mayReplace = previous ? previous.copiedFrom === source.config.id : hasStreamRules(policy);
@@ -65,7 +72,6 @@ async function replaceRecord(
   previous: PolicyRecord | undefined,
   record: PolicyRecord,
 ): Promise<void> {
-  // Invariant: a site without the marker has no recorded stream rules.
   if (hasStreamRules(record.policy)) await repository.enablePerStreamRetention();
   if (!isDeepStrictEqual(previous, JSON.parse(JSON.stringify(record))))
     await writeReport(repository, reportKind, record);

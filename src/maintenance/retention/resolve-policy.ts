@@ -7,7 +7,7 @@ import {
   type StreamRules,
 } from "../../repository/retention/policy.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { type ConfiguredPolicy, readRecordedPolicy } from "./recorded-policy.ts";
+import { type ConfiguredPolicy, mayHaveStreamRules, readRecordedPolicy } from "./recorded-policy.ts";
 import { resolveAccountNames, resolveStreamNames } from "./resolve-names.ts";
 
 /** What a caller asks `forget` to keep. */
@@ -25,9 +25,7 @@ export async function resolvePolicy(
   const policy = await resolveAccountNames(repository, requested);
   if (policy.streams) return { ...policy, streams: await resolveStreamNames(repository, policy.streams) };
   if (policy.only) return policy;
-  // The listing tells whether the site has the marker, and so may have recorded stream rules.
-  await repository.snapshots();
-  const recorded = repository.timeline?.expiry.isPerStream ? await readRecordedPolicy(repository) : undefined;
+  const recorded = (await mayHaveStreamRules(repository)) ? await readRecordedPolicy(repository) : undefined;
   // The last match counts, so the file wins for the streams that it has rules for.
   const perStream = [recorded ?? {}, filePolicy ?? {}].flatMap(standaloneStreamRules);
   if (perStream.length === 0) return policy;
