@@ -6,6 +6,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { shardsOf } from "../../test/support/shard-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { isLong, widens } from "../../test/support/tested-versions.ts";
+import { findInRepository } from "../cluster/apply/find-in-repository.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { diffStreams } from "../maintenance/inspect/diff-streams.ts";
 import { findEverywhere } from "../maintenance/inspect/find-everywhere.ts";
@@ -234,6 +235,7 @@ describe("reading snapshots with expired backups", () => {
     await expire("LOGS", steps.slice(1, 2));
     await repository.deleting.delete(`snapshots/${steps[2]?.id}`);
     assert.deepEqual(await restore("LOGS", {}), { messages: 0, base: 0, next: undefined, isWarned: true });
+    assert.match((await findInRepository(repository)).refused.join(), /LOGS.*has expired$/);
     await expire("LOGS", steps);
     assert.deepEqual((await readMoment(repository, { snapshot: "latest" })).expired.map(keyOf), ["$G/LOGS"]);
   });

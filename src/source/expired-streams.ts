@@ -25,7 +25,6 @@ export interface ExpiredEvent {
 export type BackupCommand = (backup: { readonly snapshot: string; readonly stream: string }) => SuggestedCommand;
 
 export const listCommand: BackupCommand = ({ snapshot, stream }) => suggested`relight ls ${snapshot} ${stream}`;
-export const restoreCommand: BackupCommand = ({ snapshot, stream }) => suggested`relight restore ${snapshot} ${stream}`;
 
 export const noBackupLeftHint: Hint = hintWith`Look for an off-site copy with a longer retention. List the remaining streams with: ${suggested`relight show latest`}`;
 

@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { redeliveryLines } from "../../restore/plan/plan-redeliveries.ts";
 import { secondsText, type TailPlan, wholeText } from "../../restore/plan/plan-tail.ts";
 import { addressLines, type StreamAddress } from "../../restore/plan/stream-address.ts";
@@ -162,7 +163,10 @@ function tailTable({ streams }: SitePlan, isWhole: boolean): string {
 }
 
 /** What was done, how the site compares with its backups, and what is left. */
-export function restoredSiteText(restored: RestoredSite, seconds: number): string {
+export function restoredSiteText(
+  restored: RestoredSite & { readonly expired?: readonly StreamName[] },
+  seconds: number,
+): string {
   const { pushed, toPushAgain, results, comparison, remainders } = restored;
   const count = (status: string): number => results.filter((one) => one.status === status).length;
   const messages = results.reduce((all, one) => all + (one.status === "restored" ? one.messages : 0), 0);
@@ -187,7 +191,7 @@ export function restoredSiteText(restored: RestoredSite, seconds: number): strin
   const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
   const mustPush = toPushAgain.length > 0;
   const nothing = `Nothing remains to do${mustPush ? " for the streams" : ""}.\n`;
-  const isDone = (restored.lossReport?.onlyInBackup.length ?? 0) === 0;
+  const isDone = (restored.lossReport?.onlyInBackup.length ?? 0) === 0 && !restored.expired?.length;
   const left =
     remainders.length === 0 ? (isDone ? nothing : "") : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
   return `${lines.join("\n")}\n${left}${mustPush ? pushAgainText : ""}`;

@@ -77,8 +77,13 @@ export async function findInRepository(
       if (!isDamage(error)) throw error;
       refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
     });
-  const { entries: lastBackups, saved } = await readLastBackups(repository);
-  const states = await latestStates(repository, lastBackups, { areLast: saved.size === 0 });
+  const { entries: lastBackups, saved, holders, expired } = await readLastBackups(repository);
+  for (const [key, { takenAt, vanishedAt }] of expired) {
+    const usedAt = lastBackups.get(key)?.takenAt ?? "";
+    const isLastBackup = vanishedAt === null && !saved.has(key) && usedAt < takenAt;
+    if (isLastBackup) refused.push(`${address} (${key}): the backup of ${takenAt} has expired`);
+  }
+  const states = await latestStates(repository, lastBackups, { areLast: saved.size + holders.size === 0 });
   const entries = [...states.values()].map(({ entry }) => entry);
   const followed = await followedBeforeLosses(repository, entries);
   const withLosses = entries.filter(({ beforeLosses }) => beforeLosses?.length);

@@ -11,7 +11,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
-import { type BackupCommand, listCommand, restoreCommand } from "../../source/expired-streams.ts";
+import { type BackupCommand, listCommand } from "../../source/expired-streams.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { matchStreams, type StreamSelection, selectStreams } from "../../source/select-streams.ts";
@@ -140,7 +140,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
 }
 
 const backupCommands: Readonly<Record<BackupRequest["purpose"], BackupCommand>> = {
-  restore: restoreCommand,
+  restore: ({ snapshot, stream }) => suggested`relight restore ${snapshot} ${stream}`,
   merge: ({ snapshot, stream }) => suggested`relight restore ${snapshot} ${stream} --if-exists merge`,
   // An undo without the request's keys would revert the whole bucket, so this only shows the backup.
   undo: listCommand,

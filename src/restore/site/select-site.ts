@@ -10,7 +10,6 @@ import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.t
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, readMoment, type StreamState } from "../../source/choose-state.ts";
-import { restoreCommand } from "../../source/expired-streams.ts";
 import { findStreams, matchStreams } from "../../source/select-streams.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { warnOfMixedRuns } from "../choose/mixed-runs.ts";
@@ -115,9 +114,9 @@ async function findNamed(
 ): Promise<{ readonly meant: readonly StreamState[]; readonly expired: readonly StreamName[] }> {
   const expired: StreamName[] = [];
   const named = await findStreams(repository, {
+    backupCommand: ({ snapshot, stream }) => suggested`relight restore ${snapshot} ${stream} --all-accounts`,
     ...selection,
     onExpired: (streams) => expired.push(...streams),
-    backupCommand: restoreCommand,
   });
   if (lost.size === 0) return { meant: named, expired };
   const keys = new Set([...lost, ...named.map(({ entry }) => keyOf(entry))]);
