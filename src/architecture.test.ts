@@ -245,6 +245,7 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
       "repository/retention/forget.ts",
       "repository/retention/holds.ts",
       "repository/retention/prune.ts",
+      "repository/retention/spent-notes.ts",
       "repository/retention/trim-packs.ts",
       "repository/runs/truncated-objects.ts",
     ]);

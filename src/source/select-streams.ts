@@ -6,6 +6,7 @@ import type { Repository } from "../repository/repository.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { readReleases } from "../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
@@ -31,6 +32,15 @@ export interface StreamMatches {
   readonly expired: readonly ExpiredEntry[];
   /** The names of the selection, with accounts as the repository spells them. */
   readonly names: readonly string[];
+}
+
+/** A similar name would be a dangerous suggestion here: it is that of another tenant. */
+async function refuseExpectedDeletion(repository: Repository, name: string): Promise<void> {
+  const releases = await readReleases(repository);
+  if (!releases.some((release) => release.isExpectedDeletion && isNamed(release, name))) return;
+  throw new RelightError("STREAM_NOT_FOUND", `stream ${name} was deleted as expected, so \`latest\` leaves it out`, {
+    hint: hintWith`Restore it by a snapshot id, unless its backups have expired. List them with: ${suggested`relight snapshots ${name}`}`,
+  });
 }
 
 /**
@@ -61,6 +71,7 @@ export async function matchStreams(
         hint: hintWith`Name that snapshot by its id. It is on hold in the list of: ${suggested`relight snapshots`}`,
       });
     }
+    if (moment.snapshot === "latest" && !moment.at) await refuseExpectedDeletion(repository, name);
     const meant = didYouMean(name, known);
     throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time${meant}`, {
       hint:

@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { markDeletedStreams } from "../../maintenance/overview/deleted-new-streams.ts";
 import { recordAuditEvents } from "../../repository/reports/audit-events.ts";
 import { forgetBackups } from "../../repository/retention/forget.ts";
 import { readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
@@ -71,6 +72,13 @@ describe("expected deletions", () => {
     assert.deepEqual(lostStreams(backup), ["ORDERS"]);
     const latest = await selectStreams(repository, { snapshot: "latest", streams: [] });
     assert.ok(latest.every(({ entry }) => entry.stream !== "T1"));
+    await assert.rejects(selectStreams(repository, { snapshot: "latest", streams: ["T1"] }), /deleted as expected/);
+    const newStreams = ["T1", "T3"].map((stream) => ({ account: "$G", stream, since: new Date(0).toISOString() }));
+    const marked = await markDeletedStreams(repository, newStreams, { entries: [], patterns: expectDeletions });
+    assert.deepEqual(
+      marked.map(({ isDeleted }) => isDeleted),
+      [true, undefined],
+    );
     assert.equal((await story.restored({ snapshot: first?.id ?? "", streams: ["T1"] })).messages.length, 3);
     assert.deepEqual(await keptStreams(story), ["ORDERS"]);
   });

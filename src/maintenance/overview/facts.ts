@@ -15,6 +15,7 @@ import type { Lifecycle } from "../../repository/store/lifecycle.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Failure } from "./alarm.ts";
+import { markDeletedStreams, type NewStream } from "./deleted-new-streams.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { LifecycleReader } from "./lifecycle-reader.ts";
@@ -99,14 +100,6 @@ export type WorkFailures = Partial<
     Failure | undefined
   >
 >;
-
-/** A stream that waits for its first backup or its first drill. */
-export interface NewStream {
-  readonly account: string;
-  readonly stream: string;
-  /** When the agent first saw it. Its targets count from then on. */
-  readonly since: string;
-}
 
 /** What the last run copied to a further repository, and what is there since the last one that succeeded. */
 export interface CopyReport {
@@ -295,6 +288,12 @@ export class FactReader {
       read.verification = { ...newest.verification, content };
     }
     const targets = newest.targets?.content;
+    const newStreams = newest["new-streams"];
+    if (newStreams && targets?.expectDeletions) {
+      const options = { entries: streams, patterns: targets.expectDeletions };
+      const marked = await markDeletedStreams(repository, newStreams.content.streams, options);
+      read["new-streams"] = { ...newStreams, content: { streams: marked } };
+    }
     const isCovered = targets ? coverage(targets) : () => true;
     // Deleted streams count too: they are the ones that a person is about to restore.
     const covered = streams.filter(isCovered).map(keyOf);

@@ -1,7 +1,8 @@
 import { coverage } from "../../repository/reports/targets.ts";
 import { returnFinder } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { NewStream, RepositoryFacts } from "./facts.ts";
+import type { NewStream } from "./deleted-new-streams.ts";
+import type { RepositoryFacts } from "./facts.ts";
 
 /** Covered streams that the agent has seen on a server, and that have no backup yet. Pure. */
 export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFacts): readonly NewStream[] {
@@ -16,7 +17,7 @@ export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFa
     const vanishedAt = vanished.get(keyOf(one));
     // The backup of an earlier stream with the same name does not count.
     const hasBackup = vanishedAt === null || (vanishedAt !== undefined && vanishedAt > one.since);
-    return !hasBackup && accounts.has(one.account) && isCovered(one);
+    return !hasBackup && !one.isDeleted && accounts.has(one.account) && isCovered(one);
   });
 }
 
@@ -30,11 +31,12 @@ export function nextNewStreams(
   now: string,
 ): readonly NewStream[] | undefined {
   const before = newest["new-streams"]?.content.streams ?? [];
-  const known = new Map(before.map((one) => [keyOf(one), one]));
+  const remaining = before.filter(({ isDeleted }) => !isDeleted);
+  const known = new Map(remaining.map((one) => [keyOf(one), one]));
   const stored = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
   const needsDrill = newest.targets?.content.provenWithinMs !== null;
   const present = [
-    ...before.filter(({ account }) => !listed.has(account)),
+    ...remaining.filter(({ account }) => !listed.has(account)),
     ...[...listed].flatMap(([account, names]) =>
       names.map((stream) => known.get(keyOf({ account, stream })) ?? { account, stream, since: now }),
     ),

@@ -14,7 +14,8 @@ import {
 import type { Targets } from "../../repository/reports/targets.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Alarm, Failure } from "./alarm.ts";
-import type { NewStream, RepositoryFacts } from "./facts.ts";
+import type { NewStream } from "./deleted-new-streams.ts";
+import type { RepositoryFacts } from "./facts.ts";
 import { overviewOf } from "./overview.ts";
 import { accountAlarms, neverBackedUp } from "./target-alarms.ts";
 

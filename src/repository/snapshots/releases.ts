@@ -26,6 +26,7 @@ const prefix = "snapshots/release-";
 /** List the snapshots first: that finds the times which a wrong clock gave. */
 export async function readReleases(
   catalogue: Pick<Catalogue, "store" | "readNote" | "timeline">,
+  writtenSince = new Date(0),
 ): Promise<readonly Release[]> {
   const read = async ({ name, modified }: StoredObject): Promise<Release | []> => {
     try {
@@ -38,7 +39,10 @@ export async function readReleases(
       throw error;
     }
   };
-  return (await Array.fromAsync(readAhead(withoutWithdrawn(await listOwn(catalogue.store, prefix)), 16, read))).flat();
+  const objects = withoutWithdrawn(await listOwn(catalogue.store, prefix)).filter(
+    ({ modified }) => modified >= writtenSince,
+  );
+  return (await Array.fromAsync(readAhead(objects, 16, read))).flat();
 }
 
 export async function writeRelease(catalogue: Catalogue, release: Release): Promise<void> {
