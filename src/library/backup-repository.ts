@@ -230,7 +230,13 @@ export class BackupRepository {
       onWarning?.({ stream: "", text: `${newerSiteText(route?.from ?? "", newer)}. ${hint}` });
     }
     for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
-    const chosen = await chooseBackups(repository, session, { ...momentOf(at), purpose: "restore", streams });
+    const expired: string[] = [];
+    const chosen = await chooseBackups(repository, session, {
+      ...momentOf(at),
+      purpose: "restore",
+      streams,
+      onExpired: (skipped) => expired.push(...skipped.map(({ account, stream }) => `${account}/${stream}`)),
+    });
     const { states } = chosen;
     if (as !== undefined && states.length !== 1) {
       throw new RelightError("USAGE", `"as" needs exactly one stream, but ${states.length} are selected`, {
@@ -250,6 +256,9 @@ export class BackupRepository {
     const report = lossReportOf(results);
     if (report) options.onLossReport?.(plainReport(report, commandText));
     for (const result of results) if ("error" in result) throw result.error;
+    if (expired.length === 0) return;
+    const message = `the backups of ${expired.join(", ")} have expired; the other streams were restored`;
+    throw new RelightError("BACKUP_EXPIRED", message, { context: { streams: expired } });
   }
 
   /**

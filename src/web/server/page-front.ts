@@ -100,6 +100,7 @@ export class PageFront implements Disposable {
 const statuses: Partial<Record<ErrorCode, number>> = {
   STREAM_NOT_FOUND: 404,
   SNAPSHOT_NOT_FOUND: 404,
+  BACKUP_EXPIRED: 404,
   MESSAGE_NOT_FOUND: 404,
   OBJECT_MISSING: 404,
   NOT_SIGNED_IN: 401,

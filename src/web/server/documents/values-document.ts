@@ -39,7 +39,7 @@ export async function valuesDocument(
   let read = { created: "", sequences: new SequenceRanges() };
   for (const snapshot of ["latest", ...searched.map((one) => one.snapshot)]) {
     const reader = await openAt(repository, stream, { snapshot }).catch(
-      ignoring("STREAM_NOT_FOUND", "SNAPSHOT_NOT_FOUND"),
+      ignoring("STREAM_NOT_FOUND", "SNAPSHOT_NOT_FOUND", "BACKUP_EXPIRED"),
     );
     if (!reader) continue;
     const { config, created } = reader.record;
