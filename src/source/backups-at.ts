@@ -1,11 +1,6 @@
 import type { Repository } from "../repository/repository.ts";
 import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
-import {
-  type ExpiredEntry,
-  isNotedExpired,
-  readExpiredEntries,
-  type StreamName,
-} from "../repository/snapshots/kept-backups.ts";
+import { type ExpiredEntry, isNotedExpired, type StreamName } from "../repository/snapshots/kept-backups.ts";
 import { type LastBackups, readLastBackups } from "../repository/snapshots/last-backups.ts";
 import { lastRepeat } from "../repository/snapshots/last-repeat.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -152,7 +147,7 @@ class NextBackupSearch {
     for (const key of snapshot.expired?.map(keyOf) ?? []) {
       if (!this.later.has(key) && !this.earlier.get(key)?.vanishedAt) this.withExpiredNext.add(key);
     }
-    for (const entry of isFirst ? await readExpiredEntries(this.#repository, snapshot) : []) this.#placeExpired(entry);
+    for (const entry of (isFirst && snapshot.expired) || []) this.#placeExpired(entry);
   }
 
   /** A run takes a while: it may have looked at some streams before the moment, and at others after it. */

@@ -6,7 +6,7 @@ import type { Repository } from "../repository/repository.ts";
 import { readMergeReports, unfinishedMerges } from "../repository/restores/merge-notes.ts";
 import { inEffect, readRestores, restoresSince } from "../repository/restores/restore-records.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
-import { type ExpiredEntry, readExpiredEntries } from "../repository/snapshots/kept-backups.ts";
+import type { ExpiredEntry } from "../repository/snapshots/kept-backups.ts";
 import { readLastBackups } from "../repository/snapshots/last-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
@@ -194,6 +194,6 @@ async function readEntries(
   return {
     entries: new Map(meant.map((entry) => [keyOf(entry), entry])),
     areLast: until === undefined,
-    expired: await readExpiredEntries(repository, snapshot),
+    expired: snapshot.expired ?? [],
   };
 }

@@ -3,10 +3,11 @@ import type { Repository } from "../../repository/repository.ts";
 import { type ForgetPolicy, type KeepRules, StreamPolicies } from "../../repository/retention/policy.ts";
 import { earlierClock } from "../../repository/retention/retention-facts.ts";
 import { selectSnapshots } from "../../repository/retention/select-snapshots.ts";
+import { withExpired } from "../../repository/snapshots/expired-backups.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover, overlaps } from "../../repository/snapshots/shard-cover.ts";
-import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 
 /** The backups that the policy of a copy would not remove at once. */
@@ -35,15 +36,9 @@ export async function findWantedBackups(
   const logSince = clockOf(context).now() - Math.max(...allRules.map((rules) => policies.momentsMsIn(rules)));
   const { needed } = await planExpiry(source, { before: logSince, snapshots: all, last: new Map() });
   const whole = new Set([...needed, ...(await snapshotsWithLastBackups(source))]);
-  const filter = (snapshot: Snapshot): Snapshot => {
-    if (whole.has(snapshot.id)) return snapshot;
-    const { wanted = [], unwanted = [] } = Object.groupBy(snapshot.streams, (entry) =>
-      policies.rulesOf(entry).some((rules) => selections.get(rules)?.has(snapshot.id)) ? "wanted" : "unwanted",
-    );
-    if (unwanted.length === 0) return snapshot;
-    const names = unwanted.map(({ account, stream }) => ({ account, stream }));
-    return { ...snapshot, streams: wanted, expired: [...(snapshot.expired ?? []), ...names] };
-  };
+  const isWanted = (id: string, entry: StreamEntry): boolean =>
+    whole.has(id) || policies.rulesOf(entry).some((rules) => selections.get(rules)?.has(id));
+  const filter = (snapshot: Snapshot): Snapshot => withExpired(snapshot, (entry) => !isWanted(snapshot.id, entry));
   return { snapshots: new Set([whole, ...selections.values()].flatMap((ids) => [...ids])), logSince, filter };
 }
 

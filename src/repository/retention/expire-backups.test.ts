@@ -63,7 +63,10 @@ describe("expiry notes", () => {
     assert.deepEqual(await contents(repository, store), ["CD", "ACD", "ABCD"]);
     assert.equal((await names(store, "snapshots/expired-")).length, 1);
     const { expired } = await repository.readSnapshot((await repository.snapshots())[1] ?? assert.fail());
-    assert.deepEqual(expired, [{ account: "APP", stream: "B" }]);
+    assert.deepEqual(
+      expired?.map(({ stream }) => stream),
+      ["B"],
+    );
     await forgetBackups(repository, { last: 2, streams: ["C", "D"] });
     assert.deepEqual(await contents(repository, store), ["ACD", "ABCD"]);
   });

@@ -1,5 +1,5 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /** Backups by stream, as the ids of their snapshots. It stays small for thousands of streams and snapshots. */
 export interface BackupSet {
@@ -36,16 +36,20 @@ export class ExpiredBackups {
     return [...keys].filter((key) => this.has(snapshotId, key));
   }
 
-  /** Moves the expired entries from `streams` to `expired`. */
   removeFrom(snapshot: Snapshot): Snapshot {
     if (!this.#sets.some(({ positions }) => positions.has(snapshot.id))) return snapshot;
-    const { kept = [], expired = [] } = Object.groupBy(snapshot.streams, ({ account, stream }) =>
-      this.has(snapshot.id, `${account}/${stream}`) ? "expired" : "kept",
-    );
-    if (expired.length === 0) return snapshot;
-    const names = expired.map(({ account, stream }) => ({ account, stream }));
-    return { ...snapshot, streams: kept, expired: [...(snapshot.expired ?? []), ...names] };
+    return withExpired(snapshot, ({ account, stream }) => this.has(snapshot.id, `${account}/${stream}`));
   }
+}
+
+/** Moves entries from `streams` to `expired`. Pure. */
+export function withExpired(snapshot: Snapshot, hasExpired: (entry: StreamEntry) => boolean): Snapshot {
+  const { kept = [], expired = [] } = Object.groupBy(snapshot.streams, (entry) =>
+    hasExpired(entry) ? "expired" : "kept",
+  );
+  if (expired.length === 0) return snapshot;
+  const remains = expired.map(({ account, stream, takenAt, vanishedAt }) => ({ account, stream, takenAt, vanishedAt }));
+  return { ...snapshot, streams: kept, expired: [...(snapshot.expired ?? []), ...remains] };
 }
 
 interface StoredBackupSet {

@@ -2,17 +2,11 @@ import { readAhead } from "../../system/in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { keyOf, readUndamaged } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
-import type { Snapshot, StreamEntry } from "./snapshot.ts";
+import type { ExpiredEntry, Snapshot, StreamEntry } from "./snapshot.ts";
+
+export type { ExpiredEntry };
 
 export type StreamName = Pick<StreamEntry, "account" | "stream">;
-
-/** A backup that retention has removed from a snapshot. */
-export interface ExpiredEntry extends StreamName {
-  /** A copied snapshot does not record it, so there this is when the run ended. */
-  readonly takenAt: string;
-  /** Null if the stream existed, and in a copied snapshot. */
-  readonly vanishedAt: string | null;
-}
 
 /** A stream's entry, and the id of a snapshot that lists it. */
 export interface KeptBackup {
@@ -44,21 +38,6 @@ export const mayHaveBackup = (
  */
 export async function snapshotsWithStream(catalogue: Catalogue, stream: StreamName): Promise<readonly SnapshotName[]> {
   return (await catalogue.snapshots()).filter((name) => mayHaveBackup(catalogue, name, stream));
-}
-
-/** What a snapshot still says about its expired backups. Throws the store's errors. */
-export async function readExpiredEntries(
-  { timeline }: Pick<Catalogue, "timeline">,
-  { id, finished, expired = [] }: Snapshot,
-): Promise<readonly ExpiredEntry[]> {
-  if (expired.length === 0) return [];
-  const stored = await timeline?.stored({ id, name: `snapshots/${id}`, time: new Date(finished) });
-  const written = (stored && timeline?.corrections.snapshot(stored).streams) ?? [];
-  const entries = new Map(written.map((entry) => [keyOf(entry), entry]));
-  return expired.map(({ account, stream }) => {
-    const { takenAt = finished, vanishedAt = null } = entries.get(keyOf({ account, stream })) ?? {};
-    return { account, stream, takenAt, vanishedAt };
-  });
 }
 
 export interface OlderBackup {

@@ -1,6 +1,6 @@
 import type { Catalogue } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
-import { type ExpiredEntry, findOlderBackups, readExpiredEntries, type StreamName } from "./kept-backups.ts";
+import { type ExpiredEntry, findOlderBackups, type StreamName } from "./kept-backups.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
 import type { RunSearch } from "./shard-runs.ts";
@@ -44,7 +44,7 @@ export function readLastBackups(catalogue: Catalogue, search: LastBackupSearch =
       entries: mergeEntries(runs),
       saved: new Map(),
       holders: new Set(),
-      expired: await expiredInLastRuns(catalogue, runs),
+      expired: expiredInLastRuns(runs),
     };
     const hasSafety = !search.withSafety && [...backups.entries.values()].some(({ isSafety }) => isSafety);
     if (hasSafety) await skipSafetySnapshots(catalogue, runs, backups, search);
@@ -61,11 +61,11 @@ interface FoundBackups extends LastBackups {
 }
 
 /** The backups that have expired from the newest run of their stream. */
-async function expiredInLastRuns(catalogue: Catalogue, runs: readonly Snapshot[]): Promise<Map<string, ExpiredEntry>> {
+function expiredInLastRuns(runs: readonly Snapshot[]): Map<string, ExpiredEntry> {
   const expired = new Map<string, ExpiredEntry>();
   for (const run of runs) {
     const isLastRunOf = (stream: StreamName): boolean => runs.findLast(({ shard }) => isInShard(stream, shard)) === run;
-    const entries = await readExpiredEntries(catalogue, { ...run, expired: run.expired?.filter(isLastRunOf) });
+    const entries = run.expired?.filter(isLastRunOf) ?? [];
     for (const entry of entries) expired.set(keyOf(entry), entry);
   }
   return expired;

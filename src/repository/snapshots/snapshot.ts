@@ -29,6 +29,9 @@ export interface StreamEntry {
   readonly isSafety?: true | undefined;
 }
 
+/** What is left of a backup that retention has removed from a snapshot. */
+export type ExpiredEntry = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt">;
+
 /** How far the stored messages of a stream have been compared with the server. That goes on in rounds. */
 export interface Compared {
   /** When the last round ended, or the whole stream was read; RFC 3339. Null: never. */
@@ -93,7 +96,7 @@ export interface Snapshot {
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
   /** Streams whose backups retention has removed from this snapshot. They existed, and are not in `streams`. */
-  readonly expired?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
+  readonly expired?: readonly ExpiredEntry[] | undefined;
   readonly unexpected: readonly Unexpected[];
   /** Bytes that the run added to the repository. */
   readonly addedBytes: number;
