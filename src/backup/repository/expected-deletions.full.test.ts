@@ -21,6 +21,11 @@ describe("expected deletions", () => {
       const { cluster, session } = story;
       const { api } = session;
       const repository = await Repository.init(new MemoryStore(), undefined);
+      // A request that is sent while the client reconnects is lost.
+      const waitForCluster = async (): Promise<void> => {
+        await cluster.ready();
+        await eventually(() => api.connection.request("$JS.API.INFO", "", { timeout: 2_000 }));
+      };
       const lostStreams = async (): Promise<string[]> => {
         const { losses, results } = await backupToRepository(repository, session, options);
         assert.ok(results.every(({ status }) => status === "stored"));
@@ -41,12 +46,12 @@ describe("expected deletions", () => {
       const host = (await api.streamInfo("T2")).cluster?.leader ?? "";
       await cluster.wipe(host);
       await cluster.node(host).launch();
-      await cluster.ready();
+      await waitForCluster();
       assert.deepEqual(await eventually(lostStreams, 500), ["T2"]);
 
       for (const { name } of cluster.servers) await cluster.wipe(name);
       await Promise.all(cluster.servers.map((server) => server.launch()));
-      await cluster.ready();
+      await waitForCluster();
       await eventually(() => createStream(api.connection, { name: "T4", subjects: ["T4"] }));
       assert.deepEqual(await eventually(lostStreams, 500), ["T2", "T3"]);
     });
