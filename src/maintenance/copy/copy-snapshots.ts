@@ -10,6 +10,7 @@ import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
 import { isDamage, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { readReleases } from "../../repository/snapshots/releases.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
@@ -17,6 +18,7 @@ import { lastVerification } from "../../repository/verify/verification-reports.t
 import type { Context } from "../../system/context.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
+import { copyExpectedDeletions } from "./copy-releases.ts";
 import { repackCopy, repackTurns } from "./repack-copy.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 import { findWantedBackups } from "./wanted-backups.ts";
@@ -93,6 +95,8 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       });
     return { results, there: there.length, leftOut };
   }
+  await copyExpectedDeletions(source, target);
+  const releases = await readReleases(target);
   const { signal, noteAfterBytes = defaultNoteAfterBytes } = options;
   const damagedSites = new Set<string>();
   const copySites = (moments: Parameters<typeof copySiteRecords>[2]): Promise<void> =>
@@ -115,7 +119,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       const streams = turn ? await repackCopy(context, { snapshot: plan.snapshot, entries }, turn) : entries;
       const { siteRecord } = plan.snapshot;
       if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
-      const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams });
+      const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams }, releases);
       return { id, status: "copied", streams: streams.length, bytes };
     });
   // An older version copies snapshots without their site records.

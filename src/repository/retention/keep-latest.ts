@@ -1,7 +1,7 @@
 import type { Run } from "../runs/run.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
-import { isReleased, readReleases } from "../snapshots/releases.ts";
+import { isReleased, type Release, readReleases } from "../snapshots/releases.ts";
 import { isInShard } from "../snapshots/shard.ts";
 import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
 
@@ -9,11 +9,16 @@ import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
  * Adds a copied or imported snapshot, and includes the entries that other streams had at its time. `latest` and the
  * next backup expect the newest snapshots to list every stream of their shards.
  */
-export async function publishEarlier(run: Run, snapshot: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
+export async function publishEarlier(
+  run: Run,
+  snapshot: Omit<Snapshot, "addedBytes">,
+  releases: readonly Release[] = [],
+): Promise<Snapshot> {
   const own = new Set([...snapshot.streams, ...(snapshot.expired ?? [])].map(keyOf));
-  const others = [...run.known.values()].filter(
-    (one) => !own.has(keyOf(one)) && isInShard(one, snapshot.shard) && one.takenAt <= snapshot.finished,
-  );
+  const expectedDeletions = releases.filter(({ isExpectedDeletion }) => isExpectedDeletion);
+  const others = [...run.known.values()]
+    .filter((entry) => !own.has(keyOf(entry)) && isInShard(entry, snapshot.shard) && entry.takenAt <= snapshot.finished)
+    .filter((entry) => !isReleased(expectedDeletions, entry));
   return await run.publish({ ...snapshot, streams: [...snapshot.streams, ...others] });
 }
 
