@@ -73,7 +73,9 @@ describe("the steps that erase a message", () => {
       for (let step = 0; step < 2; step++) await run(store, "prune", "--grace", "0");
       const { messages, unlisted_bytes } = await deletedIn(store);
       assert.deepEqual([messages, unlisted_bytes, await objectsWith(store, identity, secret)], [0, 0, []]);
-      await run(store, "restore", oldSnapshot, "OTHER", "--as", "RESTORED", "-s", server.server.url);
+      const restore = ["restore", oldSnapshot, "OTHER", "--as", "RESTORED", "-s", server.server.url];
+      const restored = await runRelight(server.directory, [...restore, ...opened(store)]);
+      assert.equal(restored.code, 0, restored.stderr);
       assert.deepEqual((await readStream(server.nc, "RESTORED")).messages, oldContents.messages);
       await server.session.api.deleteStream("RESTORED");
     }

@@ -6,6 +6,7 @@ import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { openRepository } from "../library/index.ts";
+import { releaseStream } from "../maintenance/release/release-stream.ts";
 import { readRecordedPolicy, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
@@ -55,7 +56,7 @@ describe("forget with retention per stream", () => {
     assert.deepEqual(await countBackups(repository), { LEDGER: 1, LOGS: 2 });
   });
 
-  it("RT-32: uses the configuration file, and prunes", async () => {
+  it("RT-32: uses the configuration file, prunes, and removes a released stream", async () => {
     await using story = await startStory();
     const { repository, server, store } = story;
     const file = server.path("relight.yaml");
@@ -74,5 +75,11 @@ describe("forget with retention per stream", () => {
     const { prune } = await forget("--keep-yearly", "1", "--prune", "--grace", "0");
     assert.deepEqual(await countBackups(repository), { LEDGER: 3, LOGS: 1 });
     assert.deepEqual((prune as Record<string, unknown>).deleted_later, { packs: 0, bytes: 0 });
+
+    await server.session.api.deleteStream("LEDGER");
+    await story.backUp();
+    await releaseStream(repository, "LEDGER", { tool: "test" });
+    await forget("--stream", "LEDGER", "--keep-within", "0s", "--keep-moments", "0");
+    assert.deepEqual(await countBackups(repository), { LOGS: 3 });
   });
 });

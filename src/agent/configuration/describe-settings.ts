@@ -19,7 +19,7 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
     isNever(schedule) ? "never" : whenText(schedule, now) + more;
   const exceptions = targets.exceptions.flatMap((one) => (targetText(one) ? `${one.match}: ${targetText(one)}` : []));
   const { perStream = [] } = retention.policy;
-  const streamRulesNote = perStream.length > 0 ? "; streams with their own retention follow that" : "";
+  const streamRulesNote = perStream.length > 0 ? "; the rules per stream apply there too" : "";
   return [
     ...(shard ? [{ what: "shard", text: `${shardText(shard)}, one of ${shard.count} that share the streams` }] : []),
     { what: "targets", text: targetText(targets) + (exceptions.length ? `; ${shortTextList(exceptions, 10)}` : "") },

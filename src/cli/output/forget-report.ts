@@ -53,15 +53,26 @@ const sum = (counts: readonly number[]): number => counts.reduce((total, count) 
 
 const listStreams = (streams: readonly StreamSummary[]): string => shortNameList(streams.map(keyOf), 2);
 
+function reasonsText({ reasons, beyondPolicy }: StreamSummary): string {
+  // Every stream has a last backup, which is worth naming only if no rule keeps it.
+  const isShown = (reason: string): boolean => reason !== "last backup of a stream" || beyondPolicy.has(reason);
+  const shown = Object.entries(reasons).filter(([reason]) => isShown(reason));
+  return shown.map(([reason, count]) => `${reason} (${groupDigits(count)})`).join(", ");
+}
+
 /** Many streams are grouped by their outcome. Those that lose the most backups come first. */
 function renderStreams(streams: readonly StreamSummary[], dryRun: boolean): string {
   const sorted = streams.toSorted((a, b) => b.removed - a.removed || (keyOf(a) < keyOf(b) ? -1 : 1));
   const outcomeOf = ({ kept, removed, reasons }: StreamSummary): string => JSON.stringify([kept, removed, reasons]);
   const groups = [...Map.groupBy(sorted, streams.length > maxRows ? outcomeOf : keyOf).values()];
   const rows = groups.slice(0, maxRows).map((group) => {
-    const { kept, removed, reasons } = group[0] as StreamSummary;
-    const reasonTexts = Object.entries(reasons).map(([reason, count]) => `${reason} (${groupDigits(count)})`);
-    return [shortNameList(group.map(keyOf), 1), groupDigits(kept), groupDigits(removed), reasonTexts.join(", ")];
+    const summary = group[0] as StreamSummary;
+    return [
+      shortNameList(group.map(keyOf), 1),
+      groupDigits(summary.kept),
+      groupDigits(summary.removed),
+      reasonsText(summary),
+    ];
   });
   const counts = (dryRun ? ["Keep", "Remove"] : ["Kept", "Removed"]).map((title) => ({ title, numbers: true }));
   const omitted = groups.slice(maxRows).flat().length;

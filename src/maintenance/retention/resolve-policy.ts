@@ -40,6 +40,7 @@ function standaloneStreamRules(policy: ConfiguredPolicy): readonly StreamRules[]
 
 /** Streams whose configured rules can keep backups that a request does not. */
 export interface LongerRules {
+  /** With `momentsMs` only if that is longer too. */
   readonly rules: KeepRules;
   /** As "ACCOUNT/STREAM". */
   readonly streams: readonly string[];
@@ -54,17 +55,23 @@ export function findLongerRules(
   const requestedPolicies = new StreamPolicies(requested);
   const configuredPolicies = new StreamPolicies(configured);
   const requestedMomentsMs = requestedPolicies.momentsMsIn(requested);
+  const longerMomentsMs = (rules: KeepRules): number | undefined => {
+    const momentsMs = configuredPolicies.momentsMsIn(rules);
+    return momentsMs > requestedMomentsMs ? momentsMs : undefined;
+  };
   const isLonger = (rules: KeepRules): boolean => {
     const isEmpty = keepsAtLeast({}, rules);
-    if (isEmpty) return false;
-    return !keepsAtLeast(requested, rules) || configuredPolicies.momentsMsIn(rules) > requestedMomentsMs;
+    return !isEmpty && (!keepsAtLeast(requested, rules) || longerMomentsMs(rules) !== undefined);
   };
   const pairs = streams
     .filter((stream) => stream.kept.count + stream.removed.count > 0 && requestedPolicies.appliesTo(stream))
     .flatMap((stream) => configuredPolicies.rulesOf(stream).map((rules) => ({ rules, key: keyOf(stream) })));
   return [...Map.groupBy(pairs, ({ rules }) => rules)]
     .filter(([rules]) => isLonger(rules))
-    .map(([rules, matches]) => ({ rules, streams: matches.map(({ key }) => key) }));
+    .map(([rules, matches]) => ({
+      rules: { ...rules, momentsMs: longerMomentsMs(rules) },
+      streams: matches.map(({ key }) => key),
+    }));
 }
 
 /** Compares rule by rule, so it can answer false for rules that select the same snapshots today. */
