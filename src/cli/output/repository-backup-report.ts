@@ -135,7 +135,7 @@ function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup,
         ? `  and ${countText(kept.length - mostKept, "more stream")}, which ${Flag.json} lists\n`
         : "";
     printText(
-      `Kept backups may hold deleted messages of any stream, until they are released:\n${commands.join("")}${more}`,
+      `These streams keep earlier backups, which may have deleted messages. To release them:\n${commands.join("")}${more}`,
     );
   }
   const stats = suggested`relight stats`;
