@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { planMerges } from "./merge-levels.ts";
+import { planFrugalMerges, planMerges } from "./merge-levels.ts";
 
 const mib = 1024 * 1024;
 
@@ -46,4 +46,25 @@ describe("the levels of merges", () => {
   });
 
   it("RP-90: leave large backups alone", () => assert.equal(play(40, 5_000, 1).rewrites, 0));
+});
+
+describe("merges with retention per stream", () => {
+  const dayStart = Date.parse("2026-03-04T00:00Z");
+  /** The sequences that are merged, if each backup has added one segment of 100 KiB. */
+  function merged(earlier: number, today: number): readonly string[] {
+    const segments = Array.from({ length: earlier + today }, (_, index): Segment => {
+      const firstTime = dayStart / 1_000 + index - earlier;
+      const range = { first: index + 1, last: index + 1, messages: 1 };
+      return { ...range, pack: String(index), offset: 0, length: 1, bytes: 100 * 1024, firstTime, name: "" };
+    });
+    const live = SequenceRanges.from([[1, segments.length]]);
+    const groups = planFrugalMerges(segments, live, { mayMerge: () => true, now: dayStart + 60_000 });
+    return groups.map((group) => `${group.segments[0]?.first}-${group.segments.at(-1)?.last}`);
+  }
+
+  it("RT-22: copy nothing that an earlier day's backup has, until the stream has too many batches", () => {
+    assert.deepEqual(merged(990, 7), []);
+    assert.deepEqual(merged(990, 8), ["991-998"]);
+    assert.deepEqual(merged(1_008, 0), ["985-1005"]);
+  });
 });

@@ -1,6 +1,7 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { countIn } from "../../repository/snapshots/segment-sieve.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
+import { dayMs } from "../../time/duration.ts";
 
 const kib = 1024;
 const mib = 1024 * kib;
@@ -50,6 +51,35 @@ export function planMerges(
       open = [];
       liveBytes = 0;
     }
+  }
+  return groups;
+}
+
+/** A batch costs one request in a restore, and 17 bytes in each snapshot. Up to this many are cheaper than a second copy. */
+const maxBatches = 1_000;
+
+/**
+ * Like {@link planMerges}, but it keeps the repository small. Every older backup that retention keeps still needs the
+ * segments that a merge replaces, and daily backups stay for months. So it merges what has arrived on the day of `now`
+ * (in ms), and older segments only while the stream has too many batches. Pure.
+ */
+export function planFrugalMerges(
+  segments: readonly Segment[],
+  live: SequenceRanges,
+  { mayMerge, now }: { readonly mayMerge: (segment: Segment) => boolean; readonly now: number },
+): readonly SegmentGroup[] {
+  const isOfToday = ({ firstTime }: Segment): boolean =>
+    Math.floor((1_000 * firstTime) / dayMs) === Math.floor(now / dayMs);
+  const ofToday = planMerges(segments, live, (segment) => isOfToday(segment) && mayMerge(segment));
+  let excess = batchesOf(segments, live).length - maxBatches;
+  if (ofToday.length > 0 || excess <= 0) return ofToday;
+  // The newest come first, because the fewest kept backups have them.
+  const lastSequence = (group: SegmentGroup): number => group.segments.at(-1)?.last ?? 0;
+  const groups: SegmentGroup[] = [];
+  for (const group of planMerges(segments, live, mayMerge).toSorted((a, b) => lastSequence(b) - lastSequence(a))) {
+    if (excess <= 0) break;
+    groups.push(group);
+    excess -= batchesOf(group.segments, live).length - 1;
   }
   return groups;
 }

@@ -2,7 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { hasLimits, writeAgain } from "./compact-segments.ts";
 import { SegmentComparer } from "./compare-segments.ts";
-import { liveShare, planMerges } from "./merge-levels.ts";
+import { liveShare, planFrugalMerges, planMerges } from "./merge-levels.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
@@ -37,7 +37,10 @@ export async function mergeSegments(
     liveShare(segment, live) === liveShare(segment, known.live);
   const replacements = new Map<Segment, readonly Segment[]>();
   let differs = false;
-  for (const group of planMerges(segments, live, mayMerge)) {
+  const groups = run.hasPerStreamRetention
+    ? planFrugalMerges(segments, live, { mayMerge, now: Date.parse(context.started) })
+    : planMerges(segments, live, mayMerge);
+  for (const group of groups) {
     if (!mergeBudget.spend(group.liveBytes)) break;
     const merged = await mergeGroup(context, stored, group.segments);
     differs = merged === "differs";
