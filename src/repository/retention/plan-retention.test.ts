@@ -120,6 +120,13 @@ describe("the plan of retention", () => {
     assert.deepEqual(kept([tenant], policy(2)), [[], [5, 6]]);
   });
 
+  it("RT-05: lets the last backup before an expected deletion stand for its period, as long as that is kept", () => {
+    const tenant = backupsOf("TENANT", { stored: positions(1, 2), lastBackups: [], beforeDeletion: "2" });
+    const keptWith = (rules: object) => kept([tenant], { last: 1, perStream: [{ match: "TENANT", ...rules }] })[0];
+    const rules = [{ monthly: 2 }, { monthly: 1 }, { daily: 4 }, { last: 4 }];
+    assert.deepEqual(rules.map(keptWith), [[2], [], [], []]);
+  });
+
   it("RT-05: does not count a snapshot from which the stream has expired", () => {
     const thinned = backupsOf("LEDGER", { stored: positions(1, 2, 3, 4, 6), expired: positions(5) });
     assert.deepEqual(kept([thinned], { last: 2, streams: ["LEDGER"] })[0], [4, 6]);

@@ -5,7 +5,7 @@ import { keyOf } from "../snapshots/latest-entries.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
 import type { Hold } from "./holds.ts";
 import { type ForgetPolicy, isPerStream, type KeepRules, StreamPolicies } from "./policy.ts";
-import { selectSnapshots } from "./select-snapshots.ts";
+import { isSamePeriod, selectSnapshots } from "./select-snapshots.ts";
 
 /**
  * Positions in `RetentionFacts.snapshots`, counted from 1. Ranges keep a plan small: a site can have 10,000 streams in
@@ -23,6 +23,8 @@ export interface StreamBackups {
   readonly lastBackups: readonly string[];
   /** Ids of the snapshots with the last backup before each open loss. */
   readonly beforeLosses: readonly string[];
+  /** Set if the stream was deleted as expected: the id of the snapshot with its last backup. */
+  readonly beforeDeletion?: string | undefined;
 }
 
 export interface RetentionFacts {
@@ -148,8 +150,9 @@ class Planner {
   claimsOf(backups: StreamBackups): Claims {
     const { stored, stream, lastBackups, beforeLosses } = backups;
     const held = this.#positionsOf((this.#safetyHolds.get(keyOf(backups)) ?? []).map(({ snapshot }) => snapshot));
+    const selected = this.#selectedBackups(backups);
     return {
-      rules: within(stored, this.#selectedBackups(backups), [["held", held]]),
+      rules: within(stored, selected, this.#finalBackup(backups, selected), [["held", held]]),
       needs: within(stored, this.#followedFor(this.#policies.momentsMsOf(backups)), [
         ["last backup of a stream", this.#positionsOf(lastBackups)],
         [`before a loss of ${stream}`, this.#positionsOf(beforeLosses)],
@@ -166,6 +169,18 @@ class Planner {
       if (within(expired, shared).length === 0) return shared;
       // The stream has no backup in a selected snapshot, so another one of that period takes its place.
       return this.#selection(rules, expired);
+    });
+  }
+
+  /** The last snapshot of the day on which a stream was deleted lacks it. So its last backup stands for that period. */
+  #finalBackup({ beforeDeletion = "" }: StreamBackups, selected: Reasons): Reasons {
+    const { snapshots } = this.#facts;
+    const position = this.#positions.get(beforeDeletion);
+    if (position === undefined) return [];
+    const { time } = snapshots[position - 1] as SnapshotName;
+    return selected.flatMap(([rule, positions]) => {
+      const next = snapshots[positions.above(position).first - 1];
+      return next && isSamePeriod(rule, time, next.time) ? [[rule, this.#positionsOf([beforeDeletion])] as const] : [];
     });
   }
 

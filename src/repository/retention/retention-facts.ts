@@ -49,13 +49,18 @@ export async function readRetentionState(
   const hasSafetyBackup = [...lastEntries.values()].some(({ isSafety }) => isSafety);
   const beforeSafety = hasSafetyBackup ? await readLastBackups(catalogue) : undefined;
   const beforeLosses = await findBackupsBeforeLosses(catalogue, snapshots, [...lastEntries.values()]);
-  const streams = [...histories].map(([key, { account, stream, stored, expired }]) => ({
+  const expectedDeletions = Map.groupBy(
+    releases.filter(({ isExpectedDeletion }) => isExpectedDeletion),
+    keyOf,
+  );
+  const streams = [...histories].map(([key, { account, stream, stored, expired, last }]) => ({
     account,
     stream,
     stored,
     expired,
     lastBackups: [lastSnapshots.get(key) ?? [], beforeSafety?.saved.has(key) ? [...beforeSafety.holders] : []].flat(),
     beforeLosses: beforeLosses.get(key) ?? [],
+    beforeDeletion: last && isReleased(expectedDeletions.get(key) ?? [], last.entry) ? last.id : undefined,
   }));
   const policies = new StreamPolicies(policy);
   const windows = new Set(isPerStream(policy) ? streams.map((stream) => policies.momentsMsOf(stream)) : []);

@@ -40,6 +40,12 @@ export function selectSnapshots(
   return reasons;
 }
 
+/** Whether a rule such as "daily" counts two times as one period. False for rules without periods. Pure. */
+export function isSamePeriod(rule: string, time: Date, other: Date): boolean {
+  const periodOf = Object.hasOwn(periods, rule) ? periods[rule as keyof typeof periods] : undefined;
+  return periodOf !== undefined && periodOf(time) === periodOf(other);
+}
+
 /**
  * A shard's newest snapshot in each of the last `most` periods; without `periodOf`, in each round. Other snapshots count
  * only where they have all of its streams, so those of an earlier number of shards age like any others.

@@ -53,13 +53,18 @@ export function requiredBackups(
     const { withinMs = -1, days, years } = rulesOf(stream);
     const isHeld = ({ isHeldManually, undone, time }: ModelSnapshot): boolean =>
       isHeldManually === true || (undone === stream && now - time < safetyHoldMs);
+    const lastBackup = history.findLast(({ streams }) => streams.includes(stream)) as ModelSnapshot;
+    const isInKeptDay = ({ time }: ModelSnapshot): boolean =>
+      lastOfPeriods(history, "2030-01-31".length, days).some(
+        (kept) => Math.floor(kept.time / dayMs) === Math.floor(time / dayMs),
+      );
     const kept = [
       ...history.filter(({ time }) => now - time <= withinMs),
       ...lastOfPeriods(history, "2030-01-31".length, days),
       ...lastOfPeriods(history, "2030".length, years),
       ...(hasHolds ? history.filter(isHeld) : []),
-      // The last backup of a deleted tenant ages out like any other.
-      ...(existing.has(stream) ? history.slice(-1) : []),
+      // The last backup of a deleted tenant is its backup of that day.
+      ...(existing.has(stream) || isInKeptDay(lastBackup) ? [lastBackup] : []),
     ];
     for (const { id, streams } of kept) if (streams.includes(stream)) required.add(backupName(id, stream));
   }
