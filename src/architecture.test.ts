@@ -22,7 +22,7 @@ const order: Readonly<Record<string, string>> = {
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
   hints: "flags",
   jetstream: "accounts copies capture connection wire",
-  maintenance: "server-configs check overview sites release copy verify inspect",
+  maintenance: "server-configs check retention overview sites release copy verify inspect",
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore: "site target mqtt versions losses choose merge create job swap journal send plan",
