@@ -159,14 +159,16 @@ export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes" | "lo
   };
   /** The largest first. */
   readonly streams: readonly (Pick<RepositoryStats["streams"][number], "stream" | "messages" | "bytes"> & {
+    /** The size of the stream on the server at its last backup. `bytes` counts the stored messages of all backups. */
+    readonly last_backup_bytes?: number;
     /** The size of its messages in the packs. */
     readonly stored_bytes: number;
     /** The size of its messages in the followers' log. */
     readonly log_bytes?: number;
     /** Both, plus its records and index pages. */
     readonly total_bytes?: number;
-    /** What its backups of the last 7 days have added per day. */
-    readonly daily_growth_bytes?: number;
+    /** What its backups of the last 7 days have added per day. Missing if the stream has only one backup. */
+    readonly daily_growth_bytes?: number | undefined;
     /** How many of its messages are deleted on the server, and still stored. */
     readonly deleted?: number;
   })[];
@@ -192,8 +194,9 @@ export function statsJson({ snapshots, streams, added, deleted, ...stats }: Repo
       held_snapshots: deleted.heldSnapshots,
     },
     ...(stats.log && { log: stats.log }),
-    streams: streams.map(({ storedBytes, logBytes, totalBytes, dailyGrowthBytes, ...stream }) => ({
+    streams: streams.map(({ lastBackupBytes, storedBytes, logBytes, totalBytes, dailyGrowthBytes, ...stream }) => ({
       ...stream,
+      last_backup_bytes: lastBackupBytes,
       stored_bytes: storedBytes,
       log_bytes: logBytes,
       total_bytes: totalBytes,

@@ -101,10 +101,11 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
 
 function renderStreams(streams: RepositoryStats["streams"], limit: number): string {
   const rowOf = (name: string, group: RepositoryStats["streams"]): readonly string[] => {
-    const sum = (field: "messages" | "bytes" | "totalBytes" | "dailyGrowthBytes"): number =>
-      group.reduce((total, stream) => total + stream[field], 0);
-    const sizes = [sum("bytes"), sum("totalBytes"), sum("dailyGrowthBytes")].map(formatBytes);
-    return [name, groupDigits(sum("messages")), ...sizes];
+    const sum = (field: "messages" | "lastBackupBytes" | "totalBytes" | "dailyGrowthBytes"): number =>
+      group.reduce((total, stream) => total + (stream[field] ?? 0), 0);
+    const sizes = [sum("lastBackupBytes"), sum("totalBytes")].map(formatBytes);
+    const hasGrowth = group.some(({ dailyGrowthBytes }) => dailyGrowthBytes !== undefined);
+    return [name, groupDigits(sum("messages")), ...sizes, hasGrowth ? formatBytes(sum("dailyGrowthBytes")) : "unknown"];
   };
   const rows = streams.slice(0, limit).map((stream) => rowOf(stream.stream, [stream]));
   const rest = streams.slice(limit);

@@ -15,6 +15,8 @@ export interface StreamStats extends StreamSize {
   readonly stream: string;
   /** The number of messages at the last backup. */
   readonly messages: number;
+  /** The size of those messages, as the server reported it. `bytes` also counts those of earlier backups. */
+  readonly lastBackupBytes: number;
   /** How many of its messages are deleted on the server, and still stored. */
   readonly deleted: number;
 }
@@ -71,18 +73,27 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     signal,
     onChange: (change) => sizeOf(change).addChange(change),
   });
+  const lastBytes = new Map<string, number>();
   const places = [...records.values()].map(({ place }) => place);
   for await (const [place, record] of withEarlier(repository, places)) {
     signal?.throwIfAborted();
     counter.add(place, record);
     sizeOf(record).addRecord(place, record);
+    const lastPlace = latest.get(keyOf(record))?.record;
+    if (lastPlace && placeOf(lastPlace) === placeOf(place)) lastBytes.set(keyOf(record), record.state.bytes);
     fullBytes += record.state.bytes * (records.get(placeOf(place))?.uses ?? 0);
   }
   const { needed, spare } = await splitPacks(repository, currentDate());
   const [deleted, deletedOf] = await counter.finish({ needed, spare });
   const counted = Array.from(sizes, ([stream, size]): StreamStats => {
     const messages = latest.get(stream)?.messages ?? 0;
-    return { stream, messages, ...size.count(), deleted: deletedOf.get(stream) ?? 0 };
+    return {
+      stream,
+      messages,
+      lastBackupBytes: lastBytes.get(stream) ?? 0,
+      ...size.count(),
+      deleted: deletedOf.get(stream) ?? 0,
+    };
   });
   const spareBytes = total(spare);
   const log = await logExtent(repository.store);

@@ -28,6 +28,6 @@ it("counts each piece once, and neither the first backup nor a gap between backu
     dailyGrowthBytes: 1_000,
   });
   assert.equal(sizeWithBackupsOn([0, 10, 20], 20).dailyGrowthBytes, 991);
-  assert.equal(sizeWithBackupsOn([0], 0).dailyGrowthBytes, 0);
+  assert.equal(sizeWithBackupsOn([0], 0).dailyGrowthBytes, undefined);
   assert.equal(sizeWithBackupsOn([0, 1], 20).dailyGrowthBytes, 0);
 });

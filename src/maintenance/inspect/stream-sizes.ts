@@ -14,8 +14,8 @@ export interface StreamSize {
   readonly logBytes: number;
   /** `storedBytes` and `logBytes`, plus the stream's records and index pages. */
   readonly totalBytes: number;
-  /** What its recent backups have added per day. Nothing is subtracted for backups that have expired. */
-  readonly dailyGrowthBytes: number;
+  /** What its recent backups have added per day. Nothing is subtracted for backups that have expired. Undefined with only one backup. */
+  readonly dailyGrowthBytes: number | undefined;
 }
 
 interface Piece {
@@ -31,6 +31,7 @@ export class StreamSizeCounter {
   readonly #endMs: number;
   readonly #pieces = new Map<string, Piece>();
   #oldestBackupMs = Number.POSITIVE_INFINITY;
+  #newestBackupMs = Number.NEGATIVE_INFINITY;
   #lastBackupBeforeWindowMs = Number.NEGATIVE_INFINITY;
   #logBytes = 0;
 
@@ -42,6 +43,7 @@ export class StreamSizeCounter {
   addBackup(takenAt: string): void {
     const takenMs = Date.parse(takenAt);
     this.#oldestBackupMs = Math.min(this.#oldestBackupMs, takenMs);
+    this.#newestBackupMs = Math.max(this.#newestBackupMs, takenMs);
     if (takenMs <= this.#endMs - growthWindowDays * dayMs)
       this.#lastBackupBeforeWindowMs = Math.max(this.#lastBackupBeforeWindowMs, takenMs);
   }
@@ -74,7 +76,8 @@ export class StreamSizeCounter {
     }
     const days = Math.max(1, (this.#endMs - baselineMs) / dayMs);
     const logBytes = this.#logBytes;
-    const dailyGrowthBytes = Math.round(addedBytes / days);
+    const hasTwoBackups = this.#newestBackupMs > this.#oldestBackupMs;
+    const dailyGrowthBytes = hasTwoBackups ? Math.round(addedBytes / days) : undefined;
     return { bytes, storedBytes, logBytes, totalBytes: pieceBytes + logBytes, dailyGrowthBytes };
   }
 }
