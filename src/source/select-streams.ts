@@ -3,6 +3,7 @@ import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import { streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
+import { lastBackups } from "../repository/retention/retention-facts.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -38,8 +39,14 @@ export interface StreamMatches {
 async function refuseExpectedDeletion(repository: Repository, name: string): Promise<void> {
   const releases = await readReleases(repository);
   if (!releases.some((release) => release.isExpectedDeletion && isNamed(release, name))) return;
+  const backups = await lastBackups(repository, await repository.snapshots());
+  if (![...backups.values()].some(({ entry }) => isNamed(entry, name))) {
+    throw new RelightError("STREAM_NOT_FOUND", `stream ${name} was deleted as expected, and no backups of it remain`, {
+      hint: "Its backups have expired. An off-site copy with longer retention may still have one.",
+    });
+  }
   throw new RelightError("STREAM_NOT_FOUND", `stream ${name} was deleted as expected, so \`latest\` leaves it out`, {
-    hint: hintWith`Restore it by a snapshot id, unless its backups have expired. List them with: ${suggested`relight snapshots ${name}`}`,
+    hint: hintWith`Restore it by a snapshot id. List its backups with: ${suggested`relight snapshots ${name}`}`,
   });
 }
 

@@ -55,9 +55,9 @@ export function registerSnapshots(parent: Command): void {
         });
         const lists = await Array.fromAsync(sites, list);
         if (sites[0] && streams.length > 0 && lists.every(({ snapshots }) => snapshots.length === 0)) {
-          // This throws, with the name that was probably meant.
-          const { findStreams } = await import("../../source/select-streams.ts");
-          await findStreams(sites[0], { snapshot: "latest", streams });
+          // This throws that no backup exists, with the name that was probably meant.
+          const { resolveStreamNames } = await import("../../maintenance/retention/resolve-names.ts");
+          await resolveStreamNames(sites[0], streams);
         }
         return { lists, areMany, showsNames };
       },
