@@ -76,8 +76,10 @@ export function ambiguousUnit(text: string): AmbiguousUnit | undefined {
   return { unit, count: Number(count), advice: `write ${count}min for minutes, or ${count}mo for months` };
 }
 
-/** A setting in words, to the second: "15 minutes", "1 hour 30 minutes", "450 days". */
+/** A setting in words, to the second: "15 minutes", "1 hour 30 minutes", "450 days", "7 years". */
 export function durationWords(ms: number): string {
+  const years = ms / (365 * dayMs);
+  if (years >= 1 && Number.isInteger(years)) return `${years} year${years === 1 ? "" : "s"}`;
   let rest = Math.round(ms / 1_000) * 1_000;
   const parts = spanUnits.flatMap(([size, , word]) => {
     const count = Math.floor(rest / size);

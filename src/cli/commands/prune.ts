@@ -94,6 +94,7 @@ export function renderPruneResult({ kept, deleted, noted, locked, trimmed, renew
       ? `The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`
       : "",
     trimmed ? renderTrimResult(trimmed) : "",
+    trimmed ? `Total freed: ${formatBytes(deleted.bytes + trimmed.freed.bytes)}\n` : "",
     renewedLocks > 0 ? `Locked anew: ${countText(renewedLocks, "object")}\n` : "",
   ].join("");
 }
