@@ -2,24 +2,33 @@ import { RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../hints/shell-command.ts";
+import { findGoneStreams } from "../maintenance/release/release-stream.ts";
 import { describeRules } from "../maintenance/retention/describe-rules.ts";
-import { type ConfiguredPolicy, readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
+import {
+  type ConfiguredPolicy,
+  hasStreamRules,
+  locksOutEarlierReleases,
+  readRecordedPolicy,
+  recordFileRules,
+} from "../maintenance/retention/recorded-policy.ts";
 import { resolveAccountNames, resolveStreamNames } from "../maintenance/retention/resolve-names.ts";
 import { findLongerRules, resolvePolicy } from "../maintenance/retention/resolve-policy.ts";
 import { summarizeStreams } from "../maintenance/retention/summarize-streams.ts";
+import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import type { OfSite } from "../repository/repository.ts";
 import { forgetBackups } from "../repository/retention/forget.ts";
 import { type ForgetPolicy, isPerStream, type KeepRules, policyFault } from "../repository/retention/policy.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { shortCommaList } from "../text/text.ts";
+import { formatDuration } from "../time/duration.ts";
 import { type FileRetention, isSiteOfFile } from "./options/file-retention.ts";
 import { openRepository, openSites } from "./options/open-sites.ts";
 import type { RepositoryFlags } from "./options/repository-options.ts";
 import { typedOptions } from "./options/typed-options.ts";
 import { type ForgetReport, printForgetNotices } from "./output/forget-report.ts";
-import { printMessage } from "./output/print-text.ts";
+import { printMessage, printWarning } from "./output/print-text.ts";
 import { shownNames } from "./output/shown-names.ts";
-import { suggestSite } from "./output/suggest.ts";
+import { suggest, suggestSite } from "./output/suggest.ts";
 import type { DryRunFlags } from "./run-command.ts";
 
 export interface ForgetFlags extends RepositoryFlags, DryRunFlags {
@@ -46,10 +55,10 @@ const rulesOf = (flags: ForgetFlags): KeepRules => ({
   momentsMs: flags.keepMoments,
 });
 
-function usesConfiguredPolicy(snapshots: readonly string[], flags: ForgetFlags): boolean {
-  const hasKeepFlag = Object.values(rulesOf(flags)).some((rule) => rule !== undefined);
-  return snapshots.length === 0 && !hasKeepFlag && Boolean(flags.dryRun || flags.stream);
-}
+const hasKeepFlag = (flags: ForgetFlags): boolean => Object.values(rulesOf(flags)).some((rule) => rule !== undefined);
+
+const usesConfiguredPolicy = (snapshots: readonly string[], flags: ForgetFlags): boolean =>
+  snapshots.length === 0 && !hasKeepFlag(flags) && Boolean(flags.dryRun || flags.stream);
 
 const noPolicy = (detail = ""): RelightError =>
   new RelightError("USAGE", `no ${Flag.keep} option is given${detail}`, {
@@ -62,6 +71,24 @@ const exampleCommand = (): SuggestedCommand =>
     typed: typedWords((flag) => flag === Flag.stream || flag === Flag.dryRun),
   }}`;
 
+/** Without stream rules it spells the policy out, because `--stream` would change the repository's format. */
+function applyCommand(policy: ConfiguredPolicy): SuggestedCommand {
+  if (hasStreamRules(policy)) return suggested`relight forget --stream ${"*"}`;
+  const typeable = (ms: number | undefined): string | undefined => (ms === undefined ? ms : formatDuration(ms));
+  const values = {
+    [Flag.keepWithin]: typeable(policy.withinMs),
+    [Flag.keepLast]: policy.last,
+    [Flag.keepHourly]: policy.hourly,
+    [Flag.keepDaily]: policy.daily,
+    [Flag.keepWeekly]: policy.weekly,
+    [Flag.keepMonthly]: policy.monthly,
+    [Flag.keepYearly]: policy.yearly,
+    [Flag.keepMoments]: typeable(policy.momentsMs),
+  };
+  const typed = Object.entries(values).flatMap(([flag, value]) => (value === undefined ? [] : [flag, String(value)]));
+  return suggested`relight forget ${{ typed }}`;
+}
+
 const typedWords = (isWanted: (flag: string) => boolean): readonly string[] =>
   typedOptions().flatMap(({ option: { long = "" }, value }) =>
     isWanted(long) ? [long, ...(value === undefined ? [] : [value])] : [],
@@ -72,7 +99,15 @@ export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlag
   if (usesConfiguredPolicy(snapshots, flags)) return;
   const fault = policyFault({ ...rulesOf(flags), only: snapshots.length > 0 ? snapshots : undefined });
   if (fault === "both") throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);
-  if (fault === "no rule") throw noPolicy();
+  if (fault !== "no rule") return;
+  if (hasKeepFlag(flags)) throw noPolicy();
+  const preview = suggested`relight forget --dry-run`;
+  const configured = flags.fileRetention?.read();
+  if (configured === null) throw noPolicy();
+  const hint = configured
+    ? hintWith`Preview the configured policy: ${preview}\nApply it: ${applyCommand(configured)}`
+    : hintWith`If a policy is recorded in the repository, preview it with ${preview}. Otherwise give one. For example: ${exampleCommand()}`;
+  throw new RelightError("USAGE", `no ${Flag.keep} option is given`, { hint });
 }
 
 interface SitePlan {
@@ -80,6 +115,10 @@ interface SitePlan {
   readonly policy: ForgetPolicy;
   /** The configured policy that `--stream` with keep flags overrides. */
   readonly overridden?: ConfiguredPolicy | undefined;
+  /** Set if the command uses a configuration file with stream rules. */
+  readonly filePolicy?: ConfiguredPolicy | undefined;
+  /** The configured policy, if `--dry-run` alone previews it. */
+  readonly previewed?: ConfiguredPolicy | undefined;
 }
 
 /** Resolves the policy of every site first, so that an error there leaves all sites unchanged. */
@@ -119,20 +158,21 @@ async function planSite(site: OfSite, snapshots: readonly string[], flags: Forge
     );
     return { site, policy: await resolvePolicy(site, { only, streams }) };
   }
+  const filePolicy = (fileRetention?.hasStreamRules && fileRetention.read()) || undefined;
+  if (filePolicy) await warnOfUnmatchedPatterns(site, filePolicy);
   if (usesConfiguredPolicy(snapshots, flags)) {
     const resolvedStreams = streams && (await resolveStreamNames(site, streams));
     const configured = await readConfiguredPolicy(site, flags);
     if (!configured) return undefined;
     printConfiguredPolicy(configured, fileRetention);
-    return { site, policy: { ...(await resolveAccountNames(site, configured)), streams: resolvedStreams } };
+    if (!fileRetention) await warnOfUnmatchedPatterns(site, configured);
+    const policy = { ...(await resolveAccountNames(site, configured)), streams: resolvedStreams };
+    return { site, policy, filePolicy, previewed: streams ? undefined : configured };
   }
-  if (streams === undefined) {
-    const filePolicy = fileRetention?.hasStreamRules ? fileRetention.read() : undefined;
-    return { site, policy: await resolvePolicy(site, rulesOf(flags), filePolicy ?? undefined) };
-  }
+  if (streams === undefined) return { site, policy: await resolvePolicy(site, rulesOf(flags), filePolicy), filePolicy };
   const policy = await resolvePolicy(site, { ...rulesOf(flags), streams });
   const configured = await readConfiguredPolicy(site, flags);
-  return { site, policy, overridden: configured ? await resolveAccountNames(site, configured) : undefined };
+  return { site, policy, filePolicy, overridden: configured ? await resolveAccountNames(site, configured) : undefined };
 }
 
 const readConfiguredPolicy = async (
@@ -141,12 +181,19 @@ const readConfiguredPolicy = async (
 ): Promise<ConfiguredPolicy | null | undefined> =>
   fileRetention ? fileRetention.read() : await readRecordedPolicy(site);
 
+async function warnOfUnmatchedPatterns(site: OfSite, policy: ConfiguredPolicy): Promise<void> {
+  for (const text of await describeUnmatchedPatterns(site, policy)) {
+    printWarning(`retention: ${text}\n`);
+    printMessage(`   hint: ${unmatchedPatternHint}\n`);
+  }
+}
+
 function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | undefined): void {
   const maxLines = 10;
   const { perStream = [] } = policy;
   const omitted = perStream.slice(maxLines).map(({ match }) => match);
   const lines = [
-    file ? `Retention policy from ${file.path}:` : "Retention policy recorded by the agent:",
+    file ? `Retention policy from ${file.path}:` : "Retention policy recorded in the repository:",
     ...perStream.slice(0, maxLines).map((rules) => `  ${rules.match}: ${describeRules(rules)}`),
     ...(omitted.length > 0 ? [`  ${shortCommaList(omitted)}: their own rules`] : []),
     `  ${perStream.length > 0 ? "other" : "all"} streams: ${describeRules(policy)}`,
@@ -155,10 +202,13 @@ function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | u
 }
 
 async function forgetInSite(
-  { site, policy, overridden }: SitePlan,
+  { site, policy, overridden, filePolicy, previewed }: SitePlan,
   { dryRun = false }: ForgetFlags,
   namesSite: boolean,
 ): Promise<ForgetReport> {
+  const recordChangesFormat = await locksOutEarlierReleases(site, filePolicy);
+  // First, so that other hosts respect the rules even if this run is killed.
+  if (filePolicy && !dryRun) await recordFileRules(site, filePolicy);
   const result = await forgetBackups(site, policy, { dryRun });
   const name = namesSite ? site.site.name : undefined;
   const report: ForgetReport = {
@@ -167,7 +217,9 @@ async function forgetInSite(
       .filter(({ snapshot }) => policy.only?.includes(snapshot.id) ?? true)
       .map(({ snapshot, reasons }) => ({ id: snapshot.id, site: name, kept: reasons.length > 0, reasons })),
     streams: isPerStream(policy) ? summarizeStreams(result, policy) : undefined,
-    changesFormat: result.changesFormat,
+    goneStreams: isPerStream(policy) ? await findGoneStreams(site, result.streams) : undefined,
+    applyHint: previewed && suggest(hintWith`To apply this policy: ${applyCommand(previewed)}`),
+    changesFormat: recordChangesFormat || result.changesFormat,
     protectedRules: policy.atLeast ? findLongerRules(policy, { perStream: policy.atLeast }, result.streams) : [],
     overriddenRules: overridden ? findLongerRules(policy, overridden, result.streams) : [],
   };

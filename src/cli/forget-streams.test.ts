@@ -8,8 +8,12 @@ import { createStream } from "../../test/support/stream-setup.ts";
 import { openRepository } from "../library/index.ts";
 import { releaseStream } from "../maintenance/release/release-stream.ts";
 import { readRecordedPolicy, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { resolveStreamNames } from "../maintenance/retention/resolve-names.ts";
+import { describeUnmatchedPatterns } from "../maintenance/retention/unmatched-patterns.ts";
 import { Repository } from "../repository/repository.ts";
+import { Run } from "../repository/runs/run.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
+import type { PruneJson } from "../results/retention-json.ts";
 
 /** Four snapshots of LEDGER and LOGS. */
 async function startStory(): Promise<RepositoryStory> {
@@ -37,7 +41,7 @@ describe("forget with retention per stream", () => {
     assert.equal((await forget("--dry-run")).code, 2);
     await recordPolicy(repository, { last: 3, perStream: [{ match: "LEDGER", last: 9 }] });
     assert.equal((await forget()).code, 2);
-    assert.match((await forget("--dry-run")).stdout, /Would remove 1 backup of 1 stream/);
+    assert.match((await forget("--dry-run")).stdout, /Would remove 1 backup of 1 stream.*forget --stream '\*'/s);
 
     await (await openRepository(store.address)).forget({ last: 3 });
     assert.deepEqual(await countBackups(repository), { LEDGER: 4, LOGS: 3 });
@@ -54,6 +58,12 @@ describe("forget with retention per stream", () => {
     const named = await forget("--stream", "LEDGER", "--keep-last", "1");
     assert.match(named.stderr, /--stream overrides the configured retention/);
     assert.deepEqual(await countBackups(repository), { LEDGER: 1, LOGS: 2 });
+
+    await using run = await Run.begin(repository);
+    const streams = [...run.known.values()].flatMap((entry) => [entry, { ...entry, account: "OTHER" }]);
+    await run.commit({ tool: "test", server: "", unexpected: [], streams });
+    await assert.rejects(resolveStreamNames(repository, ["LOGS"]), /several accounts or domains have a stream LOGS/);
+    assert.deepEqual(await resolveStreamNames(repository, ["OTHER/LOGS"]), ["OTHER/LOGS"]);
   });
 
   it("RT-32: uses the configuration file, prunes, and removes a released stream", async () => {
@@ -68,10 +78,22 @@ describe("forget with retention per stream", () => {
     const preview = await forget("--dry-run");
     await repository.snapshots();
     assert.deepEqual([preview.changes_format, repository.timeline?.expiry.isPerStream], [true, false]);
-    await forget("--stream", "LO*");
+    const refused = await runRelight(server.directory, ["forget", "--agent-config", file]);
+    assert.match(refused.stderr, /relight forget --dry-run.*relight forget --stream '\*'/s);
+    assert.equal(await readRecordedPolicy(repository), undefined);
+    assert.equal((await forget("--stream", "LO*")).changes_format, true);
+    // Another host, without the file.
+    await (await openRepository(store.address)).forget({ last: 3 });
+    assert.deepEqual(
+      await describeUnmatchedPatterns(repository, { perStream: [{ match: "LEGDER" }, { match: "LO*" }] }),
+      ["no stream matches LEGDER; did you mean LEDGER?"],
+    );
     assert.deepEqual(await countBackups(repository), { LEDGER: 4, LOGS: 3 });
     await forget("--stream", "LEDGER", (await repository.snapshots())[1]?.id ?? "");
     assert.deepEqual(await countBackups(repository), { LEDGER: 3, LOGS: 3 });
+    const limited = await forget("--keep-yearly", "1", "--prune", "--max-repack-size", "1");
+    const { pending, deferred } = (limited.prune as PruneJson).trimmed ?? assert.fail("no pack was trimmed");
+    assert.deepEqual([pending.packs, deferred.packs > 0], [1, true]);
     const { prune } = await forget("--keep-yearly", "1", "--prune", "--grace", "0");
     assert.deepEqual(await countBackups(repository), { LEDGER: 3, LOGS: 1 });
     assert.deepEqual((prune as Record<string, unknown>).deleted_later, { packs: 0, bytes: 0 });

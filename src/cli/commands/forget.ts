@@ -93,6 +93,7 @@ function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcom
       for (const [index, report] of reports.entries()) {
         if (report.site !== undefined && reports.length > 1) printSiteHeading(report.site, index);
         printText(renderForgetReport(report, dryRun));
+        if (report.applyHint) printText(`${report.applyHint}\n`);
       }
     },
     text: ({ pruned }) => {

@@ -12,9 +12,17 @@ const summary = (stream: string, removed: number, beyondPolicy: readonly string[
   beyondPolicy: new Map(beyondPolicy.map((reason) => [reason, "ID"])),
 });
 
-const render = (streams: readonly StreamSummary[]): string =>
+const render = (streams: readonly StreamSummary[], goneStreams?: ReadonlySet<string>): string =>
   renderForgetReport(
-    { site: undefined, snapshots: [], streams, changesFormat: false, protectedRules: [], overriddenRules: [] },
+    {
+      site: undefined,
+      snapshots: [],
+      streams,
+      goneStreams,
+      changesFormat: false,
+      protectedRules: [],
+      overriddenRules: [],
+    },
     true,
   );
 
@@ -31,4 +39,10 @@ it("forget says what keeps more than the policy, and how to end it", () => {
   assert.match(text, /Holds keep more backups of APP\/A\.\n.*relight release ID/);
   assert.match(text, /open data loss .* APP\/B\.\n.*relight release APP\/B/);
   assert.match(text, /--keep-moments 0/);
+});
+
+it("forget suggests releasing a last backup only if its stream is gone", () => {
+  const streams = ["LIVE", "OLD"].map((name) => summary(name, 0, ["last backup of a stream"]));
+  assert.doesNotMatch(render(streams), /relight release/);
+  assert.match(render(streams, new Set(["APP/OLD"])), /relight release APP\/OLD/);
 });

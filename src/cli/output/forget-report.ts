@@ -18,6 +18,10 @@ export interface ForgetReport {
   readonly snapshots: ForgetJson["snapshots"];
   /** Undefined if the policy keeps or deletes whole snapshots. */
   readonly streams: readonly StreamSummary[] | undefined;
+  /** The keys of the deleted and the excluded streams. */
+  readonly goneStreams?: ReadonlySet<string> | undefined;
+  /** After a preview of the configured policy: how to apply it. */
+  readonly applyHint?: string | undefined;
   readonly changesFormat: boolean;
   /** Configured rules that keep more than the flags, and still apply. */
   readonly protectedRules: readonly LongerRules[];
@@ -28,7 +32,7 @@ export interface ForgetReport {
 const maxRows = 25;
 const maxNotices = 5;
 
-export function renderForgetReport({ snapshots, streams }: ForgetReport, dryRun: boolean): string {
+export function renderForgetReport({ snapshots, streams, goneStreams }: ForgetReport, dryRun: boolean): string {
   if (streams === undefined) {
     const forgotten = dryRun ? "would be forgotten" : "forgotten";
     const rows = snapshots.map(({ id, kept, reasons }) => [id, kept ? "kept" : forgotten, reasons.join(", ")]);
@@ -45,7 +49,7 @@ export function renderForgetReport({ snapshots, streams }: ForgetReport, dryRun:
       ? `Would remove ${backups}${ofStreams}, and delete ${deleted}.\n`
       : `Removed ${backups}${ofStreams}, and deleted ${deleted}.\n`,
     locked > 0 ? `The store refused to delete ${countText(locked, "snapshot")}.\n` : "",
-    ...explainExtraBackups(streams),
+    ...explainExtraBackups(streams, goneStreams),
   ].join("");
 }
 
@@ -81,10 +85,19 @@ function renderStreams(streams: readonly StreamSummary[], dryRun: boolean): stri
 }
 
 /** A line for each reason that keeps more than the policy, with the way to end it. */
-function explainExtraBackups(streams: readonly StreamSummary[]): readonly string[] {
-  const explain = (reason: string, text: string, advice: (example: StreamSummary) => string): readonly string[] => {
+function explainExtraBackups(
+  streams: readonly StreamSummary[],
+  goneStreams: ForgetReport["goneStreams"],
+): readonly string[] {
+  const explain = (
+    reason: string,
+    text: string,
+    advice: (example: StreamSummary) => string | undefined,
+  ): readonly string[] => {
     const matches = streams.filter(({ beyondPolicy }) => beyondPolicy.has(reason));
-    return matches[0] ? [`${text} ${listStreams(matches)}.\n   hint: ${advice(matches[0])}\n`] : [];
+    if (matches.length === 0) return [];
+    const hint = matches.map(advice).find(Boolean);
+    return [`${text} ${listStreams(matches)}.\n`, hint ? `   hint: ${hint}\n` : ""];
   };
   const release = (name: string | undefined): string => suggest(hintWith`${suggested`relight release ${name}`}`);
   return [
@@ -98,10 +111,10 @@ function explainExtraBackups(streams: readonly StreamSummary[]): readonly string
       "An open data loss keeps an earlier backup of",
       (example) => `Restore the lost data, or accept the loss: ${release(keyOf(example))}`,
     ),
-    ...explain(
-      "last backup of a stream",
-      "Retention never removes the last backup of",
-      (example) => `If the stream was deleted or excluded on purpose: ${release(keyOf(example))}`,
+    ...explain("last backup of a stream", "Retention never removes the last backup of", (example) =>
+      goneStreams?.has(keyOf(example))
+        ? `If the stream was deleted or excluded on purpose: ${release(keyOf(example))}`
+        : undefined,
     ),
     ...explain(
       "followed moments",

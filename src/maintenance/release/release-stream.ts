@@ -51,6 +51,17 @@ export async function planReleases(repository: Repository, wanted: readonly stri
   });
 }
 
+/** The keys of the streams that are deleted or excluded. A release gives up the last backup of only those. */
+export async function findGoneStreams(
+  repository: Repository,
+  streams: readonly Pick<StreamEntry, "account" | "stream">[],
+): Promise<ReadonlySet<string>> {
+  const latest = await latestEntries(repository);
+  const isExcluded = await readExcluded(repository);
+  const isGone = (entry: StreamEntry | undefined): boolean => !entry || entry.vanishedAt !== null || isExcluded(entry);
+  return new Set(streams.map(keyOf).filter((key) => isGone(latest.get(key))));
+}
+
 async function findEntry(
   repository: Repository,
   last: readonly { readonly entry: StreamEntry }[],
@@ -77,7 +88,9 @@ async function findEntry(
   }
   if (found.length > 1) {
     const names = found.map(({ entry }) => `'${keyOf(entry)}'`).join(" or ");
-    throw new RelightError("USAGE", `several accounts have a stream ${wanted}`, { hint: `Name one of them: ${names}` });
+    throw new RelightError("USAGE", `several accounts or domains have a stream ${wanted}`, {
+      hint: `Name one of them: ${names}`,
+    });
   }
   return one.entry;
 }

@@ -2,6 +2,12 @@ import type { KeepRules } from "../../repository/retention/policy.ts";
 import { countText, nameList } from "../../text/text.ts";
 import { durationWords } from "../../time/duration.ts";
 
+/** For the agent's log and its check, before the marker is written. */
+export const lockOutWarning = {
+  text: "rules per stream will change the repository's format, and Relight 1.2.0 and earlier will refuse it",
+  hint: "Upgrade every host that uses the repository or its copies. Removing the rules later does not undo this.",
+} as const;
+
 /** "keeps all backups for 2 days and one per day for 30 days". Pure. */
 export function describeRules(rules: KeepRules | undefined): string {
   if (rules === undefined) return "keeps everything";

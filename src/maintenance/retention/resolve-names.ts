@@ -52,7 +52,7 @@ export async function resolveStreamNames(repository: Repository, typed: readonly
     if (name.includes("*")) return patterns;
     if (matches.length === 1) return matches;
     const choices = shortCommaList(matches.map((key) => shellCommand`${key}`));
-    throw new RelightError("USAGE", `several accounts have a stream ${name}`, {
+    throw new RelightError("USAGE", `several accounts or domains have a stream ${name}`, {
       hint: `Name one of them: ${choices}. For all of them, use ${shellCommand`${`*/${name.split("/").at(-1)}`}`}.`,
     });
   });

@@ -3,10 +3,10 @@ import { describe, it } from "node:test";
 import { MemoryStore } from "../../../test/support/memory-store.ts";
 import { listReports } from "../../repository/reports/reports.ts";
 import { Repository } from "../../repository/repository.ts";
-import { StreamPolicies } from "../../repository/retention/policy.ts";
+import { StreamPolicies, type StreamRules } from "../../repository/retention/policy.ts";
 import { writeSiteRecord } from "../../repository/sites/site-records.ts";
 import { dayMs } from "../../time/duration.ts";
-import { recordPolicy } from "./recorded-policy.ts";
+import { readRecordedPolicy, recordFileRules, recordPolicy } from "./recorded-policy.ts";
 import { resolvePolicy } from "./resolve-policy.ts";
 
 const configured = { daily: 30, momentsMs: 7 * dayMs, perStream: [{ match: "SHOP/LEDGER", yearly: 7 }] };
@@ -30,6 +30,16 @@ describe("a global policy beside recorded stream rules", () => {
     assert.equal(policies.momentsMsOf({ account: "OTHER", stream: "LEDGER" }), 0);
   });
 
+  it("RT-36: a file adds its rules to the record, and erases none", async () => {
+    const repository = await repositoryWithPolicy();
+    const record = (...perStream: StreamRules[]) => recordFileRules(repository, { last: 1, perStream });
+    await record({ match: "SHOP/LEDGER", yearly: 1 }, { match: "AUDIT", yearly: 2 }, { match: "*", yearly: 3 });
+    await record({ match: "AUDIT", yearly: 4 });
+    const policies = new StreamPolicies((await readRecordedPolicy(repository)) ?? {});
+    const yearsOf = (stream: string) => policies.rulesOf({ account: "SHOP", stream })[0]?.yearly;
+    assert.deepEqual(["LEDGER", "AUDIT", "OTHER"].map(yearsOf), [7, 4, 3]);
+  });
+
   it("RT-35: is refused while the record is damaged, until the agent records its policy again", async () => {
     const repository = await repositoryWithPolicy();
     await recordPolicy(repository, configured);
@@ -37,6 +47,7 @@ describe("a global policy beside recorded stream rules", () => {
     assert.deepEqual(others, []);
     await repository.deleting.delete(report.name);
     await repository.store.put(report.name, Buffer.from("damaged"));
+    await recordFileRules(repository, { last: 1, perStream: [{ match: "LOGS", last: 1 }] });
     await assert.rejects(resolvePolicy(repository, { last: 1 }), /cannot read the recorded retention policy/);
     await recordPolicy(repository, configured);
     assert.equal((await resolvePolicy(repository, { last: 1 })).atLeast?.length, 1);

@@ -1,13 +1,13 @@
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamDecision } from "../../repository/retention/plan-retention.ts";
-import {
-  type ForgetPolicy,
-  type KeepRules,
-  StreamPolicies,
-  type StreamRules,
-} from "../../repository/retention/policy.ts";
+import { type ForgetPolicy, type KeepRules, StreamPolicies } from "../../repository/retention/policy.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { type ConfiguredPolicy, mayHaveStreamRules, readRecordedPolicy } from "./recorded-policy.ts";
+import {
+  type ConfiguredPolicy,
+  mayHaveStreamRules,
+  readRecordedPolicy,
+  standaloneStreamRules,
+} from "./recorded-policy.ts";
 import { resolveAccountNames, resolveStreamNames } from "./resolve-names.ts";
 
 /** What a caller asks `forget` to keep. */
@@ -15,7 +15,7 @@ export type RequestedPolicy = Omit<ForgetPolicy, "atLeast">;
 
 /**
  * Resolves the names in a request. A request for all streams also keeps what the configured stream rules keep: those
- * that an agent has recorded, and those of `filePolicy`. Throws what resolving names and reading the record throw.
+ * that are recorded, and those of `filePolicy`. Throws what resolving names and reading the record throw.
  */
 export async function resolvePolicy(
   repository: Repository,
@@ -30,12 +30,6 @@ export async function resolvePolicy(
   const perStream = [recorded ?? {}, filePolicy ?? {}].flatMap(standaloneStreamRules);
   if (perStream.length === 0) return policy;
   return { ...policy, atLeast: (await resolveAccountNames(repository, { perStream })).perStream };
-}
-
-/** In another policy, the rules must not inherit that policy's `momentsMs`. */
-function standaloneStreamRules(policy: ConfiguredPolicy): readonly StreamRules[] {
-  const policies = new StreamPolicies(policy);
-  return (policy.perStream ?? []).map((rules) => ({ ...rules, momentsMs: policies.momentsMsIn(rules) }));
 }
 
 /** Streams whose configured rules can keep backups that a request does not. */
