@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
-import { recordPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { lockOutWarning } from "../maintenance/retention/describe-rules.ts";
+import { locksOutEarlierReleases, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import type { Targets } from "../repository/reports/targets.ts";
 import { hiddenRulesWords } from "../repository/store/lifecycle.ts";
 import { shortNameList } from "../text/text.ts";
@@ -29,6 +31,7 @@ export class RepositoryWork {
   #loops: readonly (Promise<void> | undefined)[] = [];
   #hasToldOfRules = false;
   #hasRecordedPolicy = false;
+  #hasCheckedPatterns = false;
 
   constructor(context: JobContext, jobs: Jobs) {
     this.#context = context;
@@ -87,6 +90,7 @@ export class RepositoryWork {
     const { settings, repository, report } = this.#context;
     const { policy } = settings.retention;
     const isRetentionOn = settings.targets.retainedWithinMs !== null;
+    if (await locksOutEarlierReleases(repository, policy)) report("warning", lockOutWarning.text, lockOutWarning.hint);
     const previous = await recordPolicy(repository, isRetentionOn ? policy : undefined);
     this.#hasRecordedPolicy = true;
     const patterns = new Set(policy.perStream?.map(({ match }) => match));
@@ -99,7 +103,7 @@ export class RepositoryWork {
   begin(due: DueWork, onVerifying: () => void): void {
     const [jobs, signal] = [this.#jobs, this.#context.signal];
     if (jobs.mayReadMuch && due.retention) {
-      jobs.begin({ job: "retention", signal }, () => this.#say("retention", retain(this.#context)));
+      jobs.begin({ job: "retention", signal }, () => this.#say("retention", this.#retain()));
     }
     if (jobs.mayReadMuch && due.verification) {
       jobs.begin({ job: "verification", signal }, () => {
@@ -120,6 +124,16 @@ export class RepositoryWork {
   /** Throws like `Jobs.record`. */
   async recordAlarms(): Promise<void> {
     await this.#jobs.record("alarms", () => this.#alarms.write());
+  }
+
+  async #retain(): Promise<UpkeepResult> {
+    const { repository, settings, report } = this.#context;
+    if (!this.#hasCheckedPatterns) {
+      for (const text of await describeUnmatchedPatterns(repository, settings.retention.policy))
+        report("warning", `retention: ${text}`, unmatchedPatternHint);
+      this.#hasCheckedPatterns = true;
+    }
+    return await retain(this.#context);
   }
 
   async #say(job: "verification" | "retention", work: Promise<UpkeepResult>): Promise<boolean> {

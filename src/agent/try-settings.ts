@@ -6,6 +6,9 @@ import { checkRepository, checkSetup } from "../maintenance/check/check-setup.ts
 import type { CheckResult } from "../maintenance/check/setup-check.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
 import { namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
+import { lockOutWarning } from "../maintenance/retention/describe-rules.ts";
+import { hasStreamRules, mayHaveStreamRules } from "../maintenance/retention/recorded-policy.ts";
+import { unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import { coverage, readTargets, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { expiryAdvice } from "../repository/store/bucket-rules.ts";
@@ -107,33 +110,46 @@ export async function trySettings(
   const ofPermissions = checks
     .filter(({ name, warning }) => name === "permissions" && warning !== undefined)
     .map(({ name, text, warning }) => ({ what: name, text, warning, error: undefined }));
+  const ownSite = source && (await findOwnSite(context, source, settings));
   const tried = [
     ...repositories,
     ...ofAccounts,
     ...ofSite,
     ...warned,
     ...ofPermissions,
-    ...(source ? await otherAgent(context, source, settings, found.filter(isCovered)) : []),
+    ...(source ? await otherAgent(ownSite, found.filter(isCovered)) : []),
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
     ...unusedRetention(settings, named),
+    ...(await formatChange(settings, ownSite)),
     ...(await tryDrills(settings, source)),
     ...missingReceiver(settings),
   ];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
 
-/** Only a warning, because a file that replaces the last agent's may well cover more. Throws only CANCELLED. */
-async function otherAgent(
+/** Undefined if the site cannot be identified. Throws only CANCELLED. */
+async function findOwnSite(
   context: Context,
   whole: Repository,
   settings: AgentSettings,
-  covered: readonly Found[],
-): Promise<readonly Tried[]> {
+): Promise<Repository | undefined> {
   // Other checks tell of servers and stores that fail.
   const request = { name: settings.siteName, dryRun: true };
   const found = await identifyConfigured(context, whole, settings, request).catch(ignoring());
   throwIfCancelled(context);
-  const streams = outsideTargets(covered, found && (await readTargets(whole.ofSite(found.site))));
+  return found && whole.ofSite(found.site);
+}
+
+async function formatChange({ retention }: AgentSettings, site: Repository | undefined): Promise<readonly Tried[]> {
+  if (!hasStreamRules(retention.policy)) return [];
+  const hasMarker = site && (await mayHaveStreamRules(site).catch(ignoring()));
+  if (hasMarker) return [];
+  return [{ what: "retention", text: lockOutWarning.text, warning: lockOutWarning.hint, error: undefined }];
+}
+
+/** Only a warning, because a file that replaces the last agent's may well cover more. */
+async function otherAgent(site: Repository | undefined, covered: readonly Found[]): Promise<readonly Tried[]> {
+  const streams = outsideTargets(covered, site && (await readTargets(site)));
   if (streams.length === 0) return [];
   const text = `the agent that last ran for this site does not back up ${namesOf(streams)}`;
   return [
@@ -206,7 +222,7 @@ function unusedRetention({ retention }: AgentSettings, streams: readonly Found[]
     .map((pattern) => ({
       what: "retention",
       text: `no stream matches ${pattern}${didYouMean(pattern, streams)}`,
-      warning: "Check the name in `targets`. A stream that matches no pattern gets the global retention.",
+      warning: unmatchedPatternHint,
       error: undefined,
     }));
 }
