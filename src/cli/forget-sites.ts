@@ -105,7 +105,7 @@ export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlag
   const configured = flags.fileRetention?.read();
   if (configured === null) throw noPolicy();
   const hint = configured
-    ? hintWith`Preview the configured policy: ${preview}\nApply it: ${applyCommand(configured)}`
+    ? hintWith`Preview the configured policy: ${preview}\n         Apply it: ${applyCommand(configured)}`
     : hintWith`If a policy is recorded in the repository, preview it with ${preview}. Otherwise give one. For example: ${exampleCommand()}`;
   throw new RelightError("USAGE", `no ${Flag.keep} option is given`, { hint });
 }
