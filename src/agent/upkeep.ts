@@ -2,6 +2,7 @@ import { ignoring } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
 import { isShardKind } from "../maintenance/overview/shard-facts.ts";
+import { describeLogRest } from "../maintenance/retention/describe-log-rest.ts";
 import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
 import { deleteLeftLeases } from "../repository/leases/lease-objects.ts";
 import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
@@ -80,7 +81,9 @@ export async function thinOut(
   // The policy was written for the servers in the agent's file, and these may be others.
   const site = (await readSites(repository)).find(({ number }) => number === repository.site?.number);
   if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0, details: "" };
-  const { snapshots: decisions, streams } = await forgetBackups(repository, policy);
+  const { snapshots: decisions, streams, log } = await forgetBackups(repository, policy, { maxRewriteBytes });
+  // Recent changes are there on every ordinary day.
+  const logRest = describeLogRest({ ...log, left: log.left.filter(({ reason }) => reason !== "recent") });
   signal.throwIfAborted();
   const { deleted, trimmed, lockFailure, lockWarning } = await pruneRepository(repository, { maxRewriteBytes });
   signal.throwIfAborted();
@@ -91,7 +94,10 @@ export async function thinOut(
     freedBytes: deleted.bytes + (trimmed?.freed.bytes ?? 0),
     lockFailure: lockFailure && failureOf(lockFailure),
     lockWarning,
-    details: (isPerStream(policy) ? describeRemovals(streams) : "") + describeBacklog(trimmed),
+    details:
+      (isPerStream(policy) ? describeRemovals(streams) : "") +
+      describeBacklog(trimmed) +
+      logRest.map((text) => `; ${text}`).join(""),
   };
 }
 

@@ -3,6 +3,7 @@ import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../hints/shell-command.ts";
 import { findGoneStreams } from "../maintenance/release/release-stream.ts";
+import { describeLogRest } from "../maintenance/retention/describe-log-rest.ts";
 import { describeRules } from "../maintenance/retention/describe-rules.ts";
 import {
   type ConfiguredPolicy,
@@ -228,5 +229,6 @@ async function forgetInSite(
     dryRun,
     overrideCommand: (stream) => suggested`relight forget --stream ${shownNames().inText(stream)} ${{ typed }}`,
   });
+  for (const text of describeLogRest(result.log)) printWarning(`${text}.\n`);
   return report;
 }

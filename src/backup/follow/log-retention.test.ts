@@ -158,7 +158,7 @@ describe("retention of one stream's changes in the log", () => {
     await mergeLog(open(mergedLater), secondSnapshot);
     assert.equal((await listLog(mergedLater)).objects.filter(({ isMerged }) => isMerged).length, 1);
     await assertErased(mergedLater);
-    assert.match((await momentOf(open(mergedLater), "KV_SECRETS", times[1])).warnings.join(), /expired from the log/);
+    await assert.rejects(momentOf(open(mergedLater), "KV_SECRETS", times[1]), { code: "BACKUP_EXPIRED" });
   });
 
   it("RT-62: stops at its limit of bytes, and begins with the oldest object", async () => {

@@ -2,6 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { type LatestState, latestStates, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { retryIfForgotten } from "../../repository/snapshots/find-snapshot.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -66,7 +67,9 @@ export class FollowedLosses {
 
 /** A damaged log must not stop a backup. `verify` reports it. */
 const newestOrLast = async (context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> =>
-  (context.repository.readsMessages && (await storeNewest(context, last, isGone).catch(unlessUnreadable))) || last;
+  (context.repository.readsMessages &&
+    (await retryIfForgotten(() => storeNewest(context, last, isGone)).catch(unlessUnreadable))) ||
+  last;
 
 /** Undefined if the server still has that state, as far as its limits let it. */
 async function lossOf(

@@ -12,7 +12,7 @@ import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { type ForgetPolicy, forgetSnapshots } from "./forget.ts";
 import { planRetention } from "./plan-retention.ts";
 import { policyFault } from "./policy.ts";
-import { earlierClock, lastBackups } from "./retention-facts.ts";
+import { earlierClock, lastBackups, readRetentionState } from "./retention-facts.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 /** A policy that keeps none of the snapshots in these tests. */
@@ -296,6 +296,17 @@ describe("forget, with followed moments", () => {
     const log = addLog(catalogue, [75, 60]);
     assert.deepEqual(await forget(catalogue, { last: 1 }), [70]);
     assert.deepEqual(catalogue.names("logs/"), log.slice(1));
+  });
+
+  it("RT-69: keeps no backup of another stream for them, with a policy per stream", async () => {
+    const catalogue = new PlainCatalogue();
+    for (const age of [80, 70, 1])
+      catalogue.addSnapshot(age, { streams: [entryOf("ORDERS", 80), entryOf("USERS", age)] });
+    addLog(catalogue, [75]);
+    const policy = { last: 1, momentsMs: 0, streams: ["USERS"] };
+    const state = await readRetentionState(catalogue, policy);
+    const users = planRetention(state, policy).streams.find(({ stream }) => stream === "USERS");
+    assert.deepEqual([[...(users?.kept ?? [])], state.expiredLog], [[[3, 3]], []]);
   });
 
   it("leaves no hole where the store refuses, and keeps the snapshots that the rest builds on", async () => {

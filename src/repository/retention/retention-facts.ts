@@ -65,9 +65,15 @@ export async function readRetentionState(
   const policies = new StreamPolicies(policy);
   const windows = new Set(isPerStream(policy) ? streams.map((stream) => policies.momentsMsOf(stream)) : []);
   if (!policy.streams) windows.add(policies.momentsMsIn(policy));
-  const logPlans = new Map<number, LogExpiry>();
-  for (const momentsMs of policy.only ? [] : windows)
-    logPlans.set(momentsMs, await planExpiry(catalogue, { before: +now - momentsMs, snapshots, last: lastEntries }));
+  const planLog = (momentsMs: number, last: RetentionState["lastEntries"]): Promise<LogExpiry> =>
+    planExpiry(catalogue, { before: +now - momentsMs, snapshots, last });
+  const log = policy.only || windows.size === 0 ? undefined : await planLog(Math.max(...windows), lastEntries);
+  const followed = new Map<number, ReadonlySet<string>>();
+  for (const momentsMs of log ? windows : []) {
+    // An older object that stays for one stream's last state must not keep the backups of other streams.
+    const { needed } = log && !isPerStream(policy) ? log : await planLog(momentsMs, new Map());
+    followed.set(momentsMs, needed);
+  }
   const readable = snapshots.filter(({ id }) => !damaged.has(id));
   return {
     now,
@@ -76,8 +82,8 @@ export async function readRetentionState(
     holds,
     damaged,
     beforeClaims: policy.only ? [] : await findSnapshotsBeforeClaims(catalogue, readable),
-    followed: new Map([...logPlans].map(([momentsMs, { needed }]) => [momentsMs, needed])),
-    expiredLog: logPlans.get(Math.max(...logPlans.keys()))?.expired ?? [],
+    followed,
+    expiredLog: log?.expired ?? [],
     lastEntries,
     releases,
     expiryNotes,
