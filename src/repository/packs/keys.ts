@@ -3,6 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
 import type { Decrypter, Identity, Recipient } from "age-encryption";
 import { RelightError } from "../../errors.ts";
+import { cached } from "./cached.ts";
 import { seenPassword } from "./seen-password.ts";
 
 /** One age key. The public half encrypts; the secret half, `identity`, also decrypts. */
@@ -113,23 +114,40 @@ export async function wrapDataKey(key: Uint8Array, { recipient }: KeyPair): Prom
   return await gathered(encrypter.encrypt(streamed(key)));
 }
 
-/** To take in a secret key costs as much as to use it, so each list of keys is taken in once. */
-const decrypters = new WeakMap<readonly KeyPair[], Decrypter>();
+/** What this process has learnt with one set of secret keys. */
+interface Unwrapper {
+  /** Importing a secret key costs as much as using it. */
+  readonly decrypter: Promise<Decrypter>;
+  /** By their wrapped form. Unwrapping one takes 3 ms, and retention reads each snapshot several times. */
+  readonly dataKeys: Map<string, Uint8Array>;
+}
 
-async function decrypterFor(keys: readonly KeyPair[]): Promise<Decrypter> {
-  const known = decrypters.get(keys);
-  if (known) return known;
+/** By their secret keys, so that nobody gets a data key that they could not unwrap. */
+const unwrappers = new Map<string, Unwrapper>();
+const maxUnwrappers = 8;
+/** More than the snapshots that the default retention keeps. */
+const maxDataKeys = 5_000;
+
+async function newDecrypter(identities: readonly string[]): Promise<Decrypter> {
   const decrypter = new (await age()).Decrypter();
-  for (const { identity } of keys) if (identity !== undefined) decrypter.addIdentity(identity);
-  decrypters.set(keys, decrypter);
+  for (const identity of identities) decrypter.addIdentity(identity);
   return decrypter;
 }
 
 /** Throws WRONG_KEY if none of the keys can decrypt the data key. */
 export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
-  const decrypter = await decrypterFor(keys);
+  const identities = keys.flatMap(({ identity }) => identity ?? []);
+  const unwrapper = cached(unwrappers, identities.join(), maxUnwrappers, () => ({
+    decrypter: newDecrypter(identities),
+    dataKeys: new Map(),
+  }));
+  const decrypter = await unwrapper.decrypter;
+  const text = Buffer.from(wrapped).toString("latin1");
   try {
-    return await gathered(decrypter.decrypt(streamed(wrapped)));
+    // A copy, because a pooled buffer would keep its whole pool alive.
+    const dataKey =
+      unwrapper.dataKeys.get(text) ?? new Uint8Array(await gathered(decrypter.decrypt(streamed(wrapped))));
+    return cached(unwrapper.dataKeys, text, maxDataKeys, () => dataKey);
   } catch (error) {
     throw new RelightError("WRONG_KEY", "none of the available keys opens this part of the repository", {
       cause: error,

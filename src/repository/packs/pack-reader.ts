@@ -2,6 +2,7 @@ import { systemClock } from "../../system/clock.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Store } from "../store/store.ts";
+import { cached } from "./cached.ts";
 import type { KeyPair } from "./keys.ts";
 import { PackObjects } from "./pack-objects.ts";
 import { objectOf, type PiecePlace } from "./pack-writer.ts";
@@ -135,7 +136,7 @@ export class PackReader {
   }
 
   #know(pack: string): KnownPack {
-    return keep(this.#known, pack, keptHeads, () => {
+    return cached(this.#known, pack, keptHeads, () => {
       const head = this.#open(pack);
       // Another attempt may succeed.
       head.catch(() => this.#known.delete(pack));
@@ -149,7 +150,7 @@ export class PackReader {
 
   #content(pack: string): Promise<Uint8Array> {
     if ((this.#contents.get(pack)?.until ?? 0) < systemClock.monotonic()) this.#contents.delete(pack);
-    return keep(this.#contents, pack, Number.POSITIVE_INFINITY, () => {
+    return cached(this.#contents, pack, Number.POSITIVE_INFINITY, () => {
       const kept = { content: this.#objects.get(pack), until: systemClock.monotonic() + keptMs, bytes: 0 };
       kept.content.then(
         ({ length }) => {
@@ -205,14 +206,4 @@ function wavesOf<Place>(runs: readonly PieceRun<Place>[]): readonly (readonly Pi
     }
   }
   return waves;
-}
-
-/** Looks up a key in an LRU cache, and creates the value if it is missing. */
-function keep<Value>(map: Map<string, Value>, key: string, most: number, make: () => Value): Value {
-  const value = map.get(key) ?? make();
-  map.delete(key);
-  map.set(key, value);
-  const [oldest] = map.keys();
-  if (map.size > most && oldest !== undefined) map.delete(oldest);
-  return value;
 }

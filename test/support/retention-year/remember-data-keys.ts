@@ -12,7 +12,7 @@ const streamOf = (bytes: Uint8Array): ReadableStream<Uint8Array> =>
   });
 
 /**
- * Makes age unwrap each object's data key only once, until the result is disposed of. That takes 3 ms, and each
+ * Makes an earlier release unwrap each object's data key only once, until the result is disposed of. That takes 3 ms, and each
  * simulated day reads every snapshot several times.
  */
 export function rememberDataKeys(): Disposable {

@@ -56,7 +56,6 @@ export interface SimulationResult {
 /** Plays the history under retention per stream. Throws if a backup does not restore, or the repository is damaged. */
 export async function simulateRetention(options: SimulationOptions): Promise<SimulationResult> {
   const { identity = "", recipient } = await newKeyPair();
-  using _dataKeys = rememberDataKeys();
   await using server = await StoryServer.start(serverVersion);
   const root = join(import.meta.dirname, "..", "..", "..");
   await using site = await Site.open({

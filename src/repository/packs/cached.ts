@@ -1,0 +1,9 @@
+/** Looks up a key in an LRU cache, and creates the value if it is missing. */
+export function cached<Value>(map: Map<string, Value>, key: string, maxSize: number, create: () => Value): Value {
+  const value = map.get(key) ?? create();
+  map.delete(key);
+  map.set(key, value);
+  const [oldest] = map.keys();
+  if (map.size > maxSize && oldest !== undefined) map.delete(oldest);
+  return value;
+}
