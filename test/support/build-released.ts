@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { readFile, symlink, writeFile } from "node:fs/promises";
+import { copyFile, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
@@ -27,7 +27,8 @@ export async function buildReleased(commit: string, directory: string): Promise<
   await skipTypeCheck(join(directory, "tsconfig.build.json"));
   // Its own scripts/run.mjs might install packages, and those are this checkout's.
   const build = ["scripts/package/build.ts", "scripts/build.ts"].find((path) => existsSync(join(directory, path)));
-  for (const script of ["scripts/build-kernels.mjs", String(build)]) {
+  const kernels = (await reuseKernels(commit, directory)) ? [] : ["scripts/build-kernels.mjs"];
+  for (const script of [...kernels, String(build)]) {
     await run(process.execPath, ["--disable-warning=ExperimentalWarning", script], { cwd: directory });
   }
   return join(directory, "bin", "relight.js");
@@ -38,4 +39,16 @@ async function skipTypeCheck(configPath: string): Promise<void> {
   const config = JSON.parse(await readFile(configPath, "utf8"));
   config.compilerOptions.noCheck = true;
   await writeFile(configPath, JSON.stringify(config));
+}
+
+/** Compiling the kernels takes longer than the rest of a build. Returns false if the release has other sources for them. */
+async function reuseKernels(commit: string, directory: string): Promise<boolean> {
+  const generated = join("src", "formats", "kernels", "wasm.generated.ts");
+  try {
+    await run("git", ["diff", "--quiet", commit, "--", "kernels", "scripts/build-kernels.mjs"], { cwd: root });
+    await copyFile(join(root, generated), join(directory, generated));
+    return true;
+  } catch {
+    return false;
+  }
 }
