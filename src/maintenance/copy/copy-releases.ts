@@ -1,17 +1,23 @@
 import { ignoring } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { readReleases } from "../../repository/snapshots/releases.ts";
+import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { type Release, readReleases } from "../../repository/snapshots/releases.ts";
 
 /**
- * Tells the target which streams were deleted as expected. It would otherwise keep their last backups for ever, and
- * restore them with `latest`. Releases by an operator are not copied, so one mistake cannot empty both repositories.
- * Call it before the snapshots are copied. Throws the errors of both stores.
+ * Returns the releases of the streams that the source no longer lists. The target's new snapshots must not repeat those
+ * streams, or its `latest` would restore them for ever.
+ *
+ * Only the releases of expected deletions are stored in the target. After any other, the target keeps the stream's last
+ * backup until it is released there too, so one mistake cannot empty both repositories. Throws the errors of both stores.
  */
-export async function copyExpectedDeletions(source: Repository, target: Repository): Promise<void> {
-  const expected = (await readReleases(source)).filter(({ isExpectedDeletion }) => isExpectedDeletion);
-  if (expected.length === 0) return;
+export async function copyReleases(source: Repository, target: Repository): Promise<readonly Release[]> {
+  const releases = await readReleases(source);
+  if (releases.length === 0) return [];
   const copied = new Set((await readReleases(target)).map(({ name }) => name));
-  for (const { name, writtenAt: _writtenAt, ...release } of expected) {
-    if (name && !copied.has(name)) await target.writeNote(name, release).catch(ignoring("OBJECT_EXISTS"));
+  for (const { name, writtenAt: _writtenAt, ...release } of releases) {
+    if (name && release.isExpectedDeletion && !copied.has(name))
+      await target.writeNote(name, release).catch(ignoring("OBJECT_EXISTS"));
   }
+  const listed = await latestEntries(source);
+  return releases.filter((release) => release.isExpectedDeletion || !listed.has(keyOf(release)));
 }

@@ -10,7 +10,6 @@ import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
 import { isDamage, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
-import { readReleases } from "../../repository/snapshots/releases.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
@@ -18,7 +17,7 @@ import { lastVerification } from "../../repository/verify/verification-reports.t
 import type { Context } from "../../system/context.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
-import { copyExpectedDeletions } from "./copy-releases.ts";
+import { copyReleases } from "./copy-releases.ts";
 import { repackCopy, repackTurns } from "./repack-copy.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 import { findWantedBackups } from "./wanted-backups.ts";
@@ -95,8 +94,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       });
     return { results, there: there.length, leftOut };
   }
-  await copyExpectedDeletions(source, target);
-  const releases = await readReleases(target);
+  const dropped = await copyReleases(source, target);
   const { signal, noteAfterBytes = defaultNoteAfterBytes } = options;
   const damagedSites = new Set<string>();
   const copySites = (moments: Parameters<typeof copySiteRecords>[2]): Promise<void> =>
@@ -119,7 +117,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       const streams = turn ? await repackCopy(context, { snapshot: plan.snapshot, entries }, turn) : entries;
       const { siteRecord } = plan.snapshot;
       if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
-      const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams }, releases);
+      const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams }, dropped);
       return { id, status: "copied", streams: streams.length, bytes };
     });
   // An older version copies snapshots without their site records.
@@ -128,7 +126,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const chosen = new Set([...missing, ...there].map(({ id }) => id));
   const newest = newestCover((await target.snapshots()).filter(({ id }) => chosen.has(id))).items;
   const streams = [...mergeEntries(await Array.fromAsync(readableSnapshots(target, newest))).values()];
-  if (!options.areSetAside) await keepLatest(run, target, { streams, tool: options.tool });
+  if (!options.areSetAside) await keepLatest(run, target, { streams, tool: options.tool, dropped });
   await copied.finish();
   if (options.snapshots?.includes("latest") ?? true) {
     const since = wanted?.logSince ?? 0;

@@ -7,18 +7,17 @@ import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
 
 /**
  * Adds a copied or imported snapshot, and includes the entries that other streams had at its time. `latest` and the
- * next backup expect the newest snapshots to list every stream of their shards.
+ * next backup expect the newest snapshots to list every stream of their shards. `dropped`: the streams that it must not repeat.
  */
 export async function publishEarlier(
   run: Run,
   snapshot: Omit<Snapshot, "addedBytes">,
-  releases: readonly Release[] = [],
+  dropped: readonly Release[] = [],
 ): Promise<Snapshot> {
   const own = new Set([...snapshot.streams, ...(snapshot.expired ?? [])].map(keyOf));
-  const expectedDeletions = releases.filter(({ isExpectedDeletion }) => isExpectedDeletion);
   const others = [...run.known.values()]
     .filter((entry) => !own.has(keyOf(entry)) && isInShard(entry, snapshot.shard) && entry.takenAt <= snapshot.finished)
-    .filter((entry) => !isReleased(expectedDeletions, entry));
+    .filter((entry) => !isReleased(dropped, entry));
   return await run.publish({ ...snapshot, streams: [...snapshot.streams, ...others] });
 }
 
@@ -26,10 +25,14 @@ export async function publishEarlier(
 export async function keepLatest(
   run: Run,
   catalogue: Catalogue,
-  { streams, tool }: { readonly streams: readonly StreamEntry[]; readonly tool: string },
+  {
+    streams,
+    tool,
+    dropped = [],
+  }: { readonly streams: readonly StreamEntry[]; readonly tool: string; readonly dropped?: readonly Release[] },
 ): Promise<void> {
   const latest = await latestEntries(catalogue);
-  const releases = await readReleases(catalogue);
+  const releases = [...(await readReleases(catalogue)), ...dropped];
   let isBehind = false;
   for (const entry of [...run.known.values(), ...streams]) {
     const known = latest.get(keyOf(entry));
