@@ -18,7 +18,9 @@ describe("repository statistics", () => {
     const once = await repositoryStats(story.repository);
     for (let run = 0; run < 3; run++) added.push((await story.backUp()).snapshot.addedBytes);
     const again = await repositoryStats(story.repository);
-    assert.deepEqual([again.snapshots.length, again.bytes, again.streams], [4, once.bytes, once.streams]);
+    // One backup shows no growth rate, and four equal ones show a rate of 0.
+    const unchanged = once.streams.map((stream) => ({ ...stream, dailyGrowthBytes: 0 }));
+    assert.deepEqual([again.snapshots.length, again.bytes, again.streams], [4, once.bytes, unchanged]);
     assert.equal(again.fullBytes, 4 * once.fullBytes);
     assert.equal(
       again.added.day,
