@@ -55,7 +55,10 @@ export function planMerges(
   return groups;
 }
 
-/** A batch costs one request in a restore, and 17 bytes in each snapshot. Up to this many are cheaper than a second copy. */
+/**
+ * An unmerged batch costs one request per restore and 17 bytes per snapshot. Below this limit, that is cheaper than
+ * storing the messages twice.
+ */
 const maxBatches = 1_000;
 
 /**

@@ -95,7 +95,7 @@ export function renderPruneResult({ kept, deleted, noted, locked, trimmed, renew
       : "",
     trimmed ? renderTrimResult(trimmed) : "",
     trimmed ? `Total freed: ${formatBytes(deleted.bytes + trimmed.freed.bytes)}\n` : "",
-    renewedLocks > 0 ? `Locked anew: ${countText(renewedLocks, "object")}\n` : "",
+    renewedLocks > 0 ? `Locks renewed: ${countText(renewedLocks, "object")}\n` : "",
   ].join("");
 }
 

@@ -140,7 +140,7 @@ class CheckedRun implements Operator {
     digests.invalidate(stream);
     const added = (await site.repository.snapshots()).filter(({ id }) => id > (this.#history.at(-1)?.id ?? ""));
     for (const { id } of added) {
-      // The undo of a bucket stores its result in a further snapshot.
+      // The undo of a bucket stores its result in another snapshot.
       if (id > safetySnapshot) this.#lastStored.set(stream, await digests.read(stream));
       this.#record(id, id === safetySnapshot ? stream : undefined);
     }
