@@ -1,6 +1,6 @@
 import type { PiecePlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isOutOfReach } from "../../repository/snapshots/latest-entries.ts";
+import { unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 export interface IntactRecord {
@@ -38,8 +38,4 @@ async function withoutSegments(repository: Repository, place: PiecePlace): Promi
 function upTo(record: StreamRecord, through: number): IntactRecord {
   const segments = record.segments.filter(({ last }) => last <= through);
   return { record: { ...record, segments, live: record.live.upTo(through), through }, isWhole: false };
-}
-
-function unlessOutOfReach(error: unknown): undefined {
-  if (!isOutOfReach(error)) throw error;
 }

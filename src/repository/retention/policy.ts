@@ -3,7 +3,7 @@ import { isMqttStream, MqttStream } from "../../jetstream/mqtt-streams.ts";
 import { checkOptions, optionType } from "../../system/check-options.ts";
 import { defaultMomentsMs } from "../log/expire-log.ts";
 import { lastFitFinder, streamMatcher } from "../reports/targets.ts";
-import type { StreamEntry } from "../snapshots/snapshot.ts";
+import type { StreamName } from "../snapshots/kept-backups.ts";
 
 /** A backup is removed unless at least one rule keeps it. */
 export interface KeepRules {
@@ -36,8 +36,6 @@ export interface ForgetPolicy extends KeepRules {
   /** Like `perStream`, but the streams keep what these rules keep in addition. */
   readonly atLeast?: readonly StreamRules[] | undefined;
 }
-
-type StreamName = Pick<StreamEntry, "account" | "stream">;
 
 /** Whether the policy treats streams differently. Any other policy keeps or deletes whole snapshots. */
 export const isPerStream = ({ streams, perStream, atLeast }: ForgetPolicy): boolean =>

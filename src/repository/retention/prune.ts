@@ -13,7 +13,7 @@ import { heldSnapshots } from "./holds.ts";
 import { findLasting } from "./lasting-objects.ts";
 import { deleteLeftovers } from "./leftovers.ts";
 import { trimPacks } from "./trim-packs.ts";
-import { type PackCount, sumOf, sumOfTrims, type TrimResult } from "./trim-result.ts";
+import { defaultMaxRewriteBytes, type PackCount, sumOf, sumOfTrims, type TrimResult } from "./trim-result.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 export interface PruneOptions {
@@ -53,7 +53,6 @@ export interface PruneResult {
 const atOnce = 8;
 
 const defaultGraceMs = 24 * 3_600_000;
-export const defaultMaxRewriteBytes = 2 ** 30;
 
 /**
  * Deletes unreferenced packs in two steps, because a running backup may still need them. The first prune records them

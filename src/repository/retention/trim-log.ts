@@ -21,6 +21,7 @@ import {
 } from "./plan-log-trim.ts";
 import { type ForgetPolicy, isPerStream, StreamPolicies } from "./policy.ts";
 import type { RetentionState } from "./retention-facts.ts";
+import { defaultMaxRewriteBytes } from "./trim-result.ts";
 
 export interface LogTrimResult {
   /** The number of objects that were written again without expired changes, and their size before. */
@@ -41,7 +42,6 @@ interface LogTrimOptions {
   readonly maxRewriteBytes?: number | undefined;
 }
 
-const defaultMaxRewriteBytes = 1024 ** 3;
 const readConcurrency = 16;
 /** Each rewrite holds an object's messages in memory. */
 const writeConcurrency = 4;

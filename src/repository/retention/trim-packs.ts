@@ -9,7 +9,7 @@ import {
   trimmedSize,
 } from "../packs/trimmed-pack.ts";
 import type { Repository } from "../repository.ts";
-import { isOutOfReach } from "../snapshots/latest-entries.ts";
+import { unlessOutOfReach } from "../snapshots/latest-entries.ts";
 import { tryDelete } from "../store/deletions.ts";
 import type { StoredObject } from "../store/store.ts";
 import { type PackNeed, readPackNeeds } from "./pack-needs.ts";
@@ -55,11 +55,6 @@ const unusedShare = (need: PackNeed): number => unusedBytes(need) / need.pack.by
 
 const covers = (kept: PackBytes | undefined, needed: PackBytes): boolean =>
   kept !== undefined && needed.difference(kept).count === 0;
-
-function unlessOutOfReach(error: unknown): undefined {
-  if (!isOutOfReach(error)) throw error;
-  return undefined;
-}
 
 class Trimmer {
   readonly #repository: Repository;

@@ -1,3 +1,6 @@
+/** How much one run of `forget` or `prune` rewrites by default. */
+export const defaultMaxRewriteBytes = 2 ** 30;
+
 export interface PackCount {
   readonly packs: number;
   readonly bytes: number;

@@ -106,6 +106,12 @@ export const isDamage = (error: unknown): error is RelightError =>
 export const isOutOfReach = (error: unknown): error is RelightError =>
   isDamage(error) || isRelightError(error, "OBJECT_ARCHIVED");
 
+/** For `catch`. */
+export function unlessOutOfReach(error: unknown): undefined {
+  if (!isOutOfReach(error)) throw error;
+  return undefined;
+}
+
 /** Whether the error means that an object is missing, corrupt, or not for this user to read. */
 export const isUnreadable = (error: unknown): error is RelightError => isDamage(error) || isWithheld(error);
 
