@@ -8,7 +8,7 @@ import type { AgentSettings, RepositorySettings } from "./configuration/settings
 import type { RepositoryView } from "./repository-view.ts";
 
 /** Something that the agent did or found, for its log. */
-export interface AgentEvent {
+export interface AgentEvent extends EventDetails {
   readonly kind: /** It has the lease, or waits while another agent has it. */
     | "working"
     | "waiting"
@@ -42,16 +42,26 @@ export interface AgentEvent {
   /** A sentence for a person. */
   readonly text: string;
   readonly hint?: string | undefined;
-  /** The drill, verification or copy has ended, but found something wrong. Or following is in trouble. */
-  readonly failed?: boolean | undefined;
 }
 
-export type Report = (
-  kind: AgentEvent["kind"],
-  text: string,
-  hint?: string,
-  outcome?: Pick<AgentEvent, "failed">,
-) => void;
+export type LogLevel = "info" | "warn" | "error";
+
+/** Structured fields of an event. Each is set only where it applies. */
+export interface EventDetails {
+  /** The drill, verification or copy finished but found a problem, or continuous backup is failing. */
+  readonly failed?: boolean | undefined;
+  /** Overrides the default level of the event's kind. */
+  readonly level?: LogLevel | undefined;
+  /** The account's label, as in alarms and metrics. */
+  readonly account?: string | undefined;
+  readonly stream?: string | undefined;
+  /** Duration of the job, in milliseconds. */
+  readonly durationMs?: number | undefined;
+  /** Bytes added by a backup or copy, read by a verification, or freed by retention. */
+  readonly bytes?: number | undefined;
+}
+
+export type Report = (kind: AgentEvent["kind"], text: string, hint?: string, details?: EventDetails) => void;
 
 export type JobName = "backup" | "first-backup" | "verification" | "replicas" | "retention" | "drill" | "copy";
 

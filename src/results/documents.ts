@@ -1,4 +1,4 @@
-import type { AgentEvent } from "../agent/job-context.ts";
+import type { LogLineJson } from "../agent/log-line.ts";
 import type { StreamBackupEvent } from "../backup/stream/backup-events.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
@@ -30,9 +30,7 @@ export interface Documents {
   /** Events, a result for each stream, and a summary last. @title relight account restore --json */
   "account-restore": EventJson<ShownRestoreEvent> | AccountRestoreJson | Ended<"account restore">;
   /** A line for each event. With --check and test-alarm it is one summary. @title relight agent --json */
-  "agent-events":
-    | ({ readonly type: AgentEvent["kind"]; readonly time: string } & Pick<AgentEvent, "text" | "hint" | "failed">)
-    | Ended<"agent">;
+  "agent-events": LogLineJson | Ended<"agent">;
   /** A summary, after a result for each stream of an account's backup. @title relight archive edit|convert --json */
   "archive-edit": ConvertedStreamJson | Ended<"archive edit" | "archive convert">;
   /** A summary, after a result for each stream of an account's backup. @title relight archive extract --json */

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import type { Command, Option } from "commander";
 import type { AgentEnd, AgentEvent } from "../../agent/job-context.ts";
+import { logLineJson, logLineText } from "../../agent/log-line.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { ExitCode } from "../../errors.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import type { Context } from "../../system/context.ts";
-import { timeText } from "../../text/text.ts";
 import { agentHost as host } from "../agent-host.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -124,22 +124,8 @@ async function run(
 const exitCodeAt = ({ unstored }: AgentEnd): ExitCode => unstored?.exitCode ?? ExitCode.ok;
 
 const logRenderer: Renderer<AgentEnd, AgentEvent> = {
-  eventJson: ({ kind, at, text, hint, failed }) => printJson({ type: kind, time: at, text, hint, failed }),
-  eventText({ kind, at, text, hint, failed }) {
-    // A log can go on for days, so each line has its date. Further lines are indented, so that no
-    // name can pass for an event.
-    const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(25)}`);
-    printText(`${timeText(at)}  ${marks[failed ? "trouble" : kind] ?? "ok    "}  ${lines}\n`);
-  },
-};
-
-const marks: Partial<Record<AgentEvent["kind"], string>> = {
-  alarm: "ALARM ",
-  "backup-failed": "FAILED",
-  trouble: "FAILED",
-  warning: "NOTE  ",
-  paused: "WAIT  ",
-  waiting: "WAIT  ",
+  eventJson: (event) => printJson(logLineJson(event)),
+  eventText: (event) => printText(logLineText(event)),
 };
 
 /** How the file was understood. It is shown before anything is tried. */
