@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { completionScripts } from "../../src/cli/output/completion-script.ts";
 import { packagedUnit } from "../../src/cli/setup/service-files.ts";
 import { version as ownVersion } from "../../src/cli/version.ts";
@@ -9,6 +10,7 @@ import { packagedServers } from "../../src/drill/servers/find-server.ts";
 import { inScratch, type Machine, runProgram } from "../../src/drill/servers/run-program.ts";
 import { serverCache } from "../../src/drill/servers/server-cache.ts";
 import { onPath } from "../../test/support/on-path.ts";
+import { renderManPage } from "../docs/render-man-page.ts";
 import { root } from "../project-root.ts";
 import { fetchServer } from "./fetch-server.ts";
 import { manualFiles } from "./manual-files.ts";
@@ -46,9 +48,9 @@ export function buildPackages(request: PackageRequest): Promise<Readonly<Record<
 
 async function contentsOf({ arch, program }: PackageRequest, scratch: string): Promise<readonly object[]> {
   const file = (src: string, dst: string, mode = 0o644): object => ({ src, dst, file_info: { mode } });
-  const written = async (text: string, dst: string): Promise<object> => {
+  const written = async (content: string | Uint8Array, dst: string): Promise<object> => {
     const path = join(scratch, dst.replaceAll("/", "_"));
-    await writeFile(path, text);
+    await writeFile(path, content);
     return file(path, dst);
   };
   const server = join(scratch, "nats-server");
@@ -73,6 +75,7 @@ async function contentsOf({ arch, program }: PackageRequest, scratch: string): P
     file(server, `${servers}/nats-server`, 0o755),
     await written(notice + (await readFile(join(root, "LICENSE"), "utf8")), `${servers}/LICENSE`),
     ...units.map((name) => file(join(root, "deploy", "systemd", name), `${dirname(packagedUnit)}/${name}`)),
+    await written(gzipSync(renderManPage(), { level: 9 }), "/usr/share/man/man1/relight.1.gz"),
     await written(completionScripts.bash, "/usr/share/bash-completion/completions/relight"),
     await written(completionScripts.fish, "/usr/share/fish/vendor_completions.d/relight.fish"),
     { ...(await written(completionScripts.zsh, "/usr/share/zsh/vendor-completions/_relight")), packager: "deb" },

@@ -75,13 +75,17 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
   it("a new installation after a removal starts the agent again", async () => {
     await debian.succeed("dpkg --remove relight");
     assert.equal(await agentPid(), "0");
-    assert.match(await install(), /relight-agent\.service is enabled again/);
+    assert.match(await install(), /relight-agent\.service was re-enabled/);
     assert.notEqual(await agentPid(), "0");
     const states = await debian.succeed("systemctl is-enabled relight-agent relight-backup.timer");
     assert.equal(states, "enabled\ndisabled\n");
   });
 
   it("has the manual", () => debian.succeed(`cd /usr/share/doc/relight; ls ${manualFiles().join(" ")}`).then(() => {}));
+
+  it("has the man page", async () => {
+    assert.match(await debian.succeed("zcat /usr/share/man/man1/relight.1.gz"), /^\.SS relight restore /m);
+  });
 
   it("a purge stops the agent, and keeps the configuration, the password and the backups", async () => {
     const kept = "cat /etc/relight/relight.yaml /etc/relight/password /srv/backups/config";

@@ -24,7 +24,6 @@ export interface Schema {
   readonly const?: unknown;
   readonly enum?: readonly unknown[];
   readonly properties?: Readonly<Record<string, Schema>>;
-  readonly patternProperties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
   readonly additionalProperties?: Schema | boolean;
   readonly items?: Schema;
@@ -82,7 +81,7 @@ export function renderSchemas(): ReadonlyMap<string, string> {
   };
 
   const schemas = {
-    agent: { title: "Relight configuration file (relight.yaml)", ...configurationKind.schema },
+    agent: { title: "Configuration of relight agent: relight.yaml", ...configurationKind.schema },
     ...mapValues<Schema, Schema>(documents, (document, file) => render(file, document)),
   };
   return new Map(

@@ -13,7 +13,7 @@ const mostOwn = 9;
 
 /** The help of a command, with its examples before its flags. Without `isAll`, it has only the common flags. */
 export function commandHelp(command: Command, isAll: boolean, width: number): string {
-  const [examples = "", ...notes] = addedText(command).split("\n\n");
+  const [examples = "", ...notes] = addedHelpText(command).split("\n\n");
   const help = command.createHelp();
   help.prepareContext({ helpWidth: width });
   const all = help.visibleOptions(command);
@@ -35,7 +35,7 @@ export function commandHelp(command: Command, isAll: boolean, width: number): st
 }
 
 /** What `addHelpText` has added. Commander gives it out only through this event. */
-function addedText(command: Command): string {
+export function addedHelpText(command: Command): string {
   const parts: string[] = [];
   (command as unknown as NodeJS.EventEmitter).emit("afterHelp", { command, write: (text: string) => parts.push(text) });
   return parts.join("").trim();
