@@ -38,107 +38,108 @@ interface CatalogueEntry {
 const entries = {
   USAGE: {
     exit: ExitCode.usage,
-    meaning: "The command line, or an option of the library, is invalid.",
+    meaning: "Invalid command line or library option.",
     hint: "Run the command with --help to see its options.",
   },
   CANCELLED: {
     exit: ExitCode.cancelled,
-    meaning: "The operation was cancelled. Its unfinished result was removed, or the message names it.",
+    meaning: "The operation was cancelled. Partial results were removed, unless the message lists them.",
     hint: "Run the command again.",
   },
   LOCKED: {
     exit: ExitCode.locked,
-    meaning: "Another run of Relight is working on the same cluster or file.",
-    hint: "Wait until the other run has ended, then run the command again.",
+    meaning: "Another Relight process is working on the same cluster or file.",
+    hint: "Wait for the other process to finish, then retry.",
   },
   INTERNAL: {
     exit: ExitCode.failed,
-    meaning: "Relight reached a state that should be impossible.",
-    hint: "Report this as a bug, with the command and the message.",
+    meaning: "Internal error.",
+    hint: "Report this as a bug. Include the command and the error message.",
   },
   CONFIGURATION_INVALID: {
     exit: ExitCode.usage,
-    meaning: "The agent's configuration has errors. The message names their lines and columns.",
-    hint: hintWith`Correct these lines. All keys are explained by: ${suggested`relight agent example`}`,
+    meaning: "The configuration file is invalid. The message lists the line and column of each error.",
+    hint: hintWith`Fix the listed errors. To see all configuration keys, run: ${suggested`relight agent example`}`,
   },
 
   // Connecting
   CONNECT_FAILED: {
     exit: ExitCode.unreachable,
-    meaning: "No NATS server could be reached at the given address.",
-    hint: `Check ${Flag.server}, the context or NATS_URL, and that the server is running.`,
+    meaning: "Could not connect to any NATS server at the specified URL.",
+    hint: `Check that the server is running, and check the URL in ${Flag.server}, the context or NATS_URL.`,
   },
   AUTH_FAILED: {
     exit: ExitCode.unreachable,
-    meaning: "The server refused the credentials.",
-    hint: `Check ${Flag.creds}, ${Flag.nkey}, ${Flag.user} and ${Flag.password}, ${Flag.token}, or the context. If the servers have an auth callout, check that too.`,
+    meaning: "The server rejected the credentials.",
+    hint: `Check the credentials (${Flag.creds}, ${Flag.nkey}, ${Flag.user}, ${Flag.password}, ${Flag.token} or the context). If the servers use auth callout, check that service too.`,
   },
   PERMISSION_DENIED: {
     exit: ExitCode.unreachable,
-    meaning: "The user has no permission for a subject that this operation needs.",
-    hint: "Allow this user the subject in the message, or use credentials with access to the JetStream API.",
+    meaning: "The user lacks permission for a subject that this operation requires.",
+    hint: "Grant this user permission for the subject, or use credentials with access to the JetStream API.",
   },
   CONTEXT_INVALID: {
     exit: ExitCode.usage,
     meaning: "The NATS context does not exist or is invalid.",
-    hint: "Choose another context: ls ~/.config/nats/context",
+    hint: "List the available contexts: ls ~/.config/nats/context",
   },
   CREDENTIALS_INVALID: {
     exit: ExitCode.usage,
     meaning: "A credentials file, key or certificate is missing, unreadable or invalid.",
-    hint: "Correct the file in the message, or the flag, variable or context that names it.",
+    hint: "Check the file, and the flag, environment variable or context that refers to it.",
   },
   KEY_UNSUPPORTED: {
     exit: ExitCode.usage,
-    meaning: "A user or an account has a post-quantum key, as nats-server 2.15.4 allows. Relight cannot sign with it.",
-    hint: "Give Relight a user with an Ed25519 key, or an Ed25519 signing key of the account. The account's other keys can stay.",
+    meaning:
+      "The user or account has a post-quantum key (nats-server 2.15.4), which Relight does not support for signing.",
+    hint: "Use an Ed25519 user key or account signing key for Relight. The account's other keys do not need to change.",
   },
   NO_CREDENTIALS: {
     exit: ExitCode.unreachable,
-    meaning: "Relight has no user for an account, or the server has put its user into another one.",
-    hint: `Put a signing key of the account below ${Flag.signingKeys}, or use ${Flag.credentialsCommand} or ${Flag.accountCreds}.`,
+    meaning: "Relight has no credentials for an account, or the server mapped the user to a different account.",
+    hint: `Add the account's signing key to the ${Flag.signingKeys} directory, or use ${Flag.credentialsCommand} or ${Flag.accountCreds}.`,
   },
   SITE_INCOMPLETE: {
     exit: ExitCode.incomplete,
-    meaning: "A server does not answer the system account, or an account does not list one of its streams.",
-    hint: hintWith`Bring the server back, or remove it from its cluster. See what is wrong with: ${suggested`relight cluster status`}`,
+    meaning: "A server did not respond to the system account, or a stream is missing from its account's stream list.",
+    hint: hintWith`Restart the server or remove it from the cluster. For details, run: ${suggested`relight cluster status`}`,
   },
   JETSTREAM_UNAVAILABLE: {
     exit: ExitCode.unreachable,
-    meaning: "JetStream does not answer, or is disabled for this account.",
-    hint: `Enable JetStream on the server and for the account, or correct ${Flag.jsDomain} and ${Flag.jsApiPrefix}.`,
+    meaning: "JetStream is not responding, or is disabled for this account.",
+    hint: `Enable JetStream on the server and for the account, or check ${Flag.jsDomain} and ${Flag.jsApiPrefix}.`,
   },
   TIMEOUT: {
     exit: ExitCode.unreachable,
-    meaning: "No answer came in time. The server may have done the request all the same.",
-    hint: `Check the current state before you run the command again. On a slow connection, increase ${Flag.timeout}.`,
+    meaning: "The request timed out. The server may still have processed it.",
+    hint: `Check the current state before retrying. On a slow connection, increase ${Flag.timeout}.`,
   },
   API_ERROR: {
     exit: ExitCode.failed,
-    meaning: "The JetStream API answered with an error.",
-    hint: "Correct what the server describes in the message, then run the command again.",
+    meaning: "The JetStream API returned an error.",
+    hint: "Fix the error that the server reported, then retry.",
   },
   CONNECTION_LOST: {
     exit: ExitCode.unreachable,
     meaning: "The connection was lost during the operation.",
-    hint: "Run the command again. Nothing unproven counts as a backup.",
+    hint: "Run the command again. An incomplete backup is never used for restores.",
   },
 
   // Streams
   STREAM_NOT_FOUND: {
     exit: ExitCode.failed,
-    meaning: "The account has no stream with this name.",
-    hint: hintWith`Choose one of the account's streams: ${suggested`relight stream ls`}`,
+    meaning: "The stream does not exist in this account.",
+    hint: hintWith`List the account's streams: ${suggested`relight stream ls`}`,
   },
   NO_STREAMS: {
     exit: ExitCode.failed,
-    meaning: "The account has no streams, so nothing was backed up. Wrong credentials look the same.",
-    hint: `Check the credentials, the context and ${Flag.jsDomain}. If the account should be empty, pass ${Flag.allowEmpty}.`,
+    meaning: "The account has no streams, so nothing was backed up. The credentials may be for the wrong account.",
+    hint: `Check the credentials, the context and ${Flag.jsDomain}. If the account is expected to be empty, pass ${Flag.allowEmpty}.`,
   },
   STREAM_EXISTS: {
     exit: ExitCode.failed,
-    meaning: "A stream with this name exists already.",
-    hint: `Pass ${Flag.ifExists} skip to keep it, or ${Flag.ifExists} replace to replace it after a safety backup.`,
+    meaning: "A stream with this name already exists.",
+    hint: `Pass ${Flag.ifExists} skip to keep the existing stream, or ${Flag.ifExists} replace to replace it after a safety backup.`,
   },
   STREAM_NOT_LOADED: {
     exit: ExitCode.failed,
@@ -148,40 +149,40 @@ const entries = {
   },
   STREAM_OFFLINE: {
     exit: ExitCode.unreachable,
-    meaning: "The stream has no leader: too few of its replicas are running.",
-    hint: "Start its servers, then run the command again. If they will not come back, run relight cluster plan.",
+    meaning: "The stream has no leader because too few replicas are online.",
+    hint: "Start the stream's servers, then retry. If they are permanently lost, run relight cluster plan.",
   },
 
   // Snapshot
   SNAPSHOT_FAILED: {
     exit: ExitCode.failed,
-    meaning: "The server ended the snapshot with an error.",
-    hint: "Correct what the server describes in the message; its log may say more.",
+    meaning: "The server aborted the stream snapshot with an error.",
+    hint: "Fix the error that the server reported. The server log may have more details.",
   },
   NOT_FOLLOWED: {
     exit: ExitCode.incomplete,
-    meaning: "A follower has not stored the last changes of some streams. The message says why.",
-    hint: "Read the follower's log. The next backup stores what the streams still have then.",
+    meaning: "Continuous backup did not store the latest changes of some streams.",
+    hint: "Check the continuous backup log. The next backup will store any messages that are still in the streams.",
   },
   SNAPSHOT_STALLED: {
     exit: ExitCode.failed,
-    meaning: "The server stopped sending, or stopped waiting for acknowledgements.",
-    hint: `Use a smaller ${Flag.windowSize} and ${Flag.chunkSize}, or a faster connection to the server.`,
+    meaning:
+      "The snapshot transfer stalled: the server stopped sending data or timed out waiting for acknowledgements.",
+    hint: `Reduce ${Flag.windowSize} and ${Flag.chunkSize}, or use a faster connection to the server.`,
   },
   SNAPSHOT_INCOMPLETE: {
     exit: ExitCode.failed,
-    meaning: "The snapshot ended, but a part of the stream is missing.",
-    hint: "Run the backup again. If the stream quickly removes messages because of its limits, choose a quieter time.",
+    meaning: "The server sent an incomplete snapshot of the stream.",
+    hint: "Retry the backup. If the stream's limits remove messages quickly, back up when traffic is lower.",
   },
   SNAPSHOT_UNSUPPORTED: {
     exit: ExitCode.failed,
-    meaning:
-      "The server cannot make a snapshot of this stream, or its messages may be too large for a leaf connection.",
-    hint: "Upgrade to nats-server 2.15 or newer, which can back up streams in memory.",
+    meaning: "The server cannot snapshot this stream, or its messages may be too large for a leaf node connection.",
+    hint: "Upgrade to nats-server 2.15 or newer, which can back up memory streams.",
   },
   SOURCE_CHANGED: {
     exit: ExitCode.failed,
-    meaning: "During the backup the stream was deleted or created again, or its leader changed.",
+    meaning: "The stream was deleted or recreated during the backup, or its leader changed.",
     hint: "Run the backup again.",
   },
 
@@ -189,280 +190,276 @@ const entries = {
   ARCHIVE_DAMAGED: {
     exit: ExitCode.damaged,
     meaning: "The archive is truncated or damaged.",
-    hint: "Use another backup. To see what of this one is readable, run relight archive verify; to save that part, relight archive convert --salvage.",
+    hint: "Use another backup. To check how much of this backup is readable, run relight archive verify. To recover that part, run relight archive convert --salvage.",
   },
   ARCHIVE_UNSUPPORTED: {
     exit: ExitCode.failed,
-    meaning: "The archive has a format that this release cannot read. A newer nats-server has probably written it.",
-    hint: "Keep this backup, and upgrade Relight. Until then, restore it with the nats CLI to the server version that made it.",
+    meaning: "Unsupported archive format, probably written by a newer nats-server.",
+    hint: "Upgrade Relight, or restore this backup with the nats CLI to the server version that created it.",
   },
   BACKUP_NOT_FOUND: {
     exit: ExitCode.failed,
-    meaning: "The path has no backup that Relight can read.",
-    hint: "Name a directory with backup.json and an archive, a directory of such directories, or a .tgz.",
+    meaning: "No readable backup was found at this path.",
+    hint: "Specify a stream backup directory (with backup.json), an account backup directory, or a .tgz file.",
   },
   BACKUP_INVALID: {
     exit: ExitCode.damaged,
-    meaning: "The backup's description is missing, contradictory or incomplete.",
+    meaning: "The backup's metadata is missing, inconsistent or incomplete.",
     hint: "Use another backup.",
   },
   BACKUP_EXISTS: {
     exit: ExitCode.failed,
     meaning: "The target directory is not empty.",
-    hint: `Choose another directory, or pass ${Flag.force} to replace the old backup once the new one is proven.`,
+    hint: `Choose another directory, or pass ${Flag.force} to replace the existing backup after the new backup is verified.`,
   },
   FILE_SYSTEM: {
     exit: ExitCode.failed,
     meaning: "A file or directory could not be read or written.",
-    hint: "Check the path, its permissions and the free space.",
+    hint: "Check the path, its permissions and the free disk space.",
   },
 
   // The repository
   REPOSITORY_NOT_FOUND: {
     exit: ExitCode.noRepository,
-    meaning: "There is no repository at this address.",
-    hint: hintWith`Check -r or RELIGHT_REPOSITORY. To make a new one: ${suggested`relight init`}.`,
+    meaning: "No repository was found at this location.",
+    hint: hintWith`Check -r or RELIGHT_REPOSITORY. To create a repository, run: ${suggested`relight init`}.`,
   },
   PASSWORD_COMMAND_FAILED: {
     exit: ExitCode.failed,
-    meaning: "The command that prints the repository's password has failed.",
-    hint: "Run that command by hand, as the same user, to see why.",
+    meaning: "The repository's password command failed.",
+    hint: "Run the password command manually, as the same user, to see its error output.",
   },
   REPOSITORY_EXISTS: {
     exit: ExitCode.failed,
-    meaning: "There is a repository at this address already.",
-    hint: "Use it, or choose another address.",
+    meaning: "A repository already exists at this location.",
+    hint: "Use the existing repository, or choose another location.",
   },
   WRONG_KEY: {
     exit: ExitCode.wrongKey,
-    meaning: "No key of the repository opens with this password or identity, or the key may not read messages.",
-    hint: `Check ${Flag.passwordFile}, ${Flag.identity} and RELIGHT_PASSWORD. relight key list shows the keys.`,
+    meaning: "Wrong password or identity, or the key is write-only and cannot read messages.",
+    hint: `Check ${Flag.passwordFile}, ${Flag.identity} and the RELIGHT_PASSWORD* variables. To list the repository's keys, run relight key list.`,
   },
   NOT_ENCRYPTED: {
     exit: ExitCode.wrongKey,
-    meaning: "A key is given, but the repository is not encrypted. Nothing was stored in it.",
-    hint: "Find out whether somebody has replaced the repository. To store messages unencrypted, give no key.",
+    meaning: "A password or key was specified, but the repository is not encrypted. No data was written.",
+    hint: "Check whether the repository was replaced. To back up without encryption, omit the password or key.",
   },
   REPOSITORY_DAMAGED: {
     exit: ExitCode.damaged,
-    meaning: "Something in the repository is missing or is not what was written.",
-    hint: hintWith`See what is affected with: ${suggested`relight verify`}. Snapshots that do not need it still restore.`,
+    meaning: "Data in the repository is missing or corrupt.",
+    hint: hintWith`To list the affected backups, run: ${suggested`relight verify`}. Other snapshots can still be restored.`,
   },
   HISTORY_DIVERGED: {
     exit: ExitCode.diverged,
-    meaning: "A stream has other messages under the same sequences than at the last backup.",
-    hint: hintWith`Its earlier backups are kept. See the losses, and how to undo them: ${suggested`relight snapshots`}`,
+    meaning: "A stream has diverged from its last backup: the same sequence numbers now contain different messages.",
+    hint: hintWith`The stream's earlier backups are kept. To see the data loss and how to undo it, run: ${suggested`relight snapshots`}`,
   },
   PACKS_PRUNED: {
     exit: ExitCode.failed,
-    meaning: "A prune deleted something while a backup ran that still needed it. Nothing was committed.",
-    hint: "Run the backup again: it stores what is missing.",
+    meaning: "A concurrent prune deleted data that this backup needed. No snapshot was saved.",
+    hint: "Run the backup again to upload the missing data.",
   },
   MESSAGE_NOT_FOUND: {
     exit: ExitCode.failed,
-    meaning: "The stream had no such message, key or object at that moment.",
-    hint: hintWith`List what there is with relight ls or relight archive ls. To search all snapshots: ${suggested`relight find`}`,
+    meaning: "The message, key or object did not exist in the stream at that point in time.",
+    hint: hintWith`List the contents with relight ls or relight archive ls. To search all snapshots, run: ${suggested`relight find`}`,
   },
   SITE_NOT_FOUND: {
     exit: ExitCode.usage,
-    meaning: "The repository has no site of this name.",
-    hint: hintWith`List them with: ${suggested`relight site ls`}`,
+    meaning: "The site was not found in the repository.",
+    hint: hintWith`List the sites: ${suggested`relight site ls`}`,
   },
   SITE_UNCLEAR: {
     exit: ExitCode.usage,
-    meaning: "The repository has several sites, and nothing tells which one is meant.",
-    hint: hintWith`Add ${Flag.site} and a name. To see the sites: ${suggested`relight site ls`}`,
+    meaning: "The repository contains several sites, and none was specified.",
+    hint: hintWith`Specify the site with ${Flag.site}. To list the sites, run: ${suggested`relight site ls`}`,
   },
   ACCOUNT_MISMATCH: {
     exit: ExitCode.failed,
-    meaning:
-      "The connection leads to another account or JetStream domain than the backup is from. Nothing was changed.",
+    meaning: "The connected account or JetStream domain does not match the backup's. Nothing was changed.",
     hint: `Pass the ${Flag.context} or ${Flag.creds} of the account that you want to restore into.`,
   },
   SITE_MISMATCH: {
     exit: ExitCode.failed,
-    meaning:
-      "The servers are another site than the one that was named, or that the backups are from. Nothing was changed.",
-    hint: hintWith`Check the address of the servers. To see the sites: ${suggested`relight site ls`}`,
+    meaning: "The servers do not belong to the specified site or the backup's site. Nothing was changed.",
+    hint: hintWith`Check the server URL. To list the sites, run: ${suggested`relight site ls`}`,
   },
   SITE_UNDECIDED: {
     exit: ExitCode.diverged,
-    meaning: "Two sets of servers claim to be one site, and the command would have to choose. Nothing was changed.",
-    hint: hintWith`See the question, and the commands that answer it: ${suggested`relight site ls`}`,
+    meaning: "Two different sets of servers are identified as the same site. Nothing was changed.",
+    hint: hintWith`To see the conflict and how to resolve it, run: ${suggested`relight site ls`}`,
   },
   SITE_CHANGED: {
     exit: ExitCode.failed,
     meaning:
-      "The site has moved during a backup, or the address leads to other servers. An agent or a follower begins anew by itself.",
-    hint: hintWith`To see the sites: ${suggested`relight site ls`}`,
+      "The site was moved during the backup, or the URL now points to different servers. The agent and continuous backups restart automatically.",
+    hint: hintWith`List the sites: ${suggested`relight site ls`}`,
   },
   SNAPSHOT_NOT_FOUND: {
     exit: ExitCode.failed,
-    meaning: "The repository has no such snapshot, or several match.",
-    hint: hintWith`List them with: ${suggested`relight snapshots`}`,
+    meaning: "The snapshot was not found, or the ID prefix is ambiguous.",
+    hint: hintWith`List the snapshots: ${suggested`relight snapshots`}`,
   },
   BACKUP_EXPIRED: {
     exit: ExitCode.failed,
-    meaning: "Retention has removed the stream's backup from that snapshot, or all of its backups up to that time.",
+    meaning: "The stream's backup for that snapshot or time was deleted by retention.",
     hint: hintWith`Choose another snapshot or time. List the snapshots with: ${suggested`relight snapshots`}`,
   },
   STORE_FAILED: {
     exit: ExitCode.unreachable,
-    meaning: "The place that the repository is stored in does not answer, or refuses.",
-    hint: "Check the bucket, the credentials, the store's address and the network. The store's own words are in the message.",
+    meaning: "The repository's storage is unreachable or rejected a request.",
+    hint: "Check the bucket name, credentials, endpoint and network connection.",
   },
   STORE_DENIED: {
     exit: ExitCode.unreachable,
-    meaning: "The repository's store does not accept the credentials, or they do not permit what is needed.",
-    hint: "Check the store's credentials, and what they permit.",
+    meaning: "The repository's storage rejected the credentials or denied access.",
+    hint: "Check the storage credentials and their permissions.",
   },
   DELETION_REFUSED: {
     exit: ExitCode.unreachable,
-    meaning: "The repository's store keeps an object, because it is locked or this user may not delete it.",
-    hint: "Wait until the lock has ended, or use credentials that may delete.",
+    meaning: "An object could not be deleted because it is locked or the credentials lack delete permission.",
+    hint: "Wait for the object lock to expire, or use credentials with delete permission.",
   },
   BUCKET_EXPIRES: {
     exit: ExitCode.failed,
     meaning:
-      "A lifecycle rule of the storage bucket deletes the repository's objects by their age. Even the newest backup needs old ones.",
-    hint: hintWith`Limit the rule to noncurrent versions, or remove it. Then see whether something is missing: ${suggested`relight verify`}`,
+      "A bucket lifecycle rule deletes repository objects by age. This breaks even the latest backup, which depends on older objects.",
+    hint: hintWith`Remove the lifecycle rule or limit it to noncurrent versions. Then check for missing data: ${suggested`relight verify`}`,
   },
   BUCKET_NOT_FOUND: {
     exit: ExitCode.unreachable,
-    meaning: "There is no storage bucket of this name.",
-    hint: "Correct the name, or create the bucket. If it exists elsewhere, correct the store's address.",
+    meaning: "The storage bucket does not exist.",
+    hint: "Check the bucket name and endpoint, or create the bucket.",
   },
   CLOCKS_DIFFER: {
     exit: ExitCode.failed,
-    meaning: "The clocks of this computer, the server and the repository's store do not agree.",
-    hint: `Synchronise them. Until then a restore to a moment (${Flag.at}) can miss it by as much.`,
+    meaning: "Clock skew was detected between this host, the NATS server and the repository's storage.",
+    hint: `Synchronise the clocks. Until then, point-in-time restores (${Flag.at}) can be off by the clock skew.`,
   },
   OBJECT_MISSING: {
     exit: ExitCode.damaged,
-    meaning: "The repository's store does not have an object that should be there.",
-    hint: hintWith`See what is affected with: ${suggested`relight verify`}.`,
+    meaning: "An object is missing from the repository.",
+    hint: hintWith`To list the affected backups, run: ${suggested`relight verify`}.`,
   },
   OBJECT_ARCHIVED: {
     exit: ExitCode.unreachable,
-    meaning:
-      "The store has moved an object to an archive tier, such as Glacier. It is not damaged, but must be thawed.",
-    hint: hintWith`Thaw what is archived, which takes hours, and then try again: ${suggested`relight thaw`}`,
+    meaning: "An object is in an archive storage class such as Glacier, and must be retrieved before it can be read.",
+    hint: hintWith`Retrieve the archived objects, which takes hours, and then retry: ${suggested`relight thaw`}`,
   },
   OBJECT_OVERWRITTEN: {
     exit: ExitCode.damaged,
     meaning:
-      "Somebody has put another version over an object. Relight reads and locks the original while the store has it.",
-    hint: "Find out who can write to the store. Then delete the newer version, or copy the original over it.",
+      "A repository object was overwritten. Relight reads and locks the original version as long as the bucket keeps it.",
+    hint: "Check who has write access to the bucket. Then delete the newer version, or copy the original over it.",
   },
   LOCKS_NOT_RENEWED: {
     exit: ExitCode.incomplete,
-    meaning: "A prune has done its other work, but could not renew the locks that keep backups from being deleted.",
-    hint: hintWith`Allow this user to read and extend the store's locks. Then, before they end, run: ${suggested`relight prune`}`,
+    meaning: "The prune completed, but failed to renew the object locks that protect backups from deletion.",
+    hint: hintWith`Grant this user permission to read and extend object locks. Before the locks expire, run: ${suggested`relight prune`}`,
   },
   OBJECT_EXISTS: {
     exit: ExitCode.failed,
-    meaning: "The repository's store has an object of this name already; it was not replaced.",
-    hint: "Run the command again: each run uses new names.",
+    meaning: "An object with this name already exists in the repository. It was not overwritten.",
+    hint: "Run the command again. Each run uses new object names.",
   },
   LEASE_LOST: {
     exit: ExitCode.locked,
-    meaning: "Another agent has taken over the work on this repository.",
-    hint: "Nothing has to be done: this agent waits until the other one ends.",
+    meaning: "Another agent has taken over this repository's lease.",
+    hint: "No action is needed. This agent stays on standby until the other agent stops.",
   },
 
   SIGNATURE_WRONG: {
     exit: ExitCode.damaged,
-    meaning: "The signature of a drill's report is not the one that the repository makes for it.",
-    hint: "Compare it with the paper, letter by letter. If it is the same, the paper is not from this repository.",
+    meaning: "The drill report's signature is not valid for this repository.",
+    hint: "Check the signature for typos. If there are none, the report was not produced by this repository.",
   },
 
   // The web UI
   NOT_SIGNED_IN: {
     exit: ExitCode.failed,
-    meaning: "The web UI is only for people who sign in.",
-    hint: "Sign in with a name and a password. `relight web user` makes users.",
+    meaning: "The web UI requires you to sign in.",
+    hint: "Sign in with a username and password. To create a user, run `relight web user`.",
   },
   NOT_ALLOWED: {
     exit: ExitCode.failed,
-    meaning: "The web UI does not do this for whoever asked.",
-    hint: "Use the command line, or permit it in the configuration.",
+    meaning: "This action is not allowed in the web UI.",
+    hint: "Use the command line, or allow the action in the configuration file.",
   },
 
   // Restore
   RESTORE_REFUSED: {
     exit: ExitCode.failed,
-    meaning: "This restore would fail or lose data, so nothing was changed.",
-    hint: "Follow the hint that is listed with each reason.",
+    meaning: "The restore would fail or lose data, so nothing was changed.",
+    hint: "Fix the listed problems, then retry.",
   },
   SHARD_SILENT: {
     exit: ExitCode.locked,
-    meaning: "A mirror or source was not restored, because the shard that restores its origin is not running.",
-    hint: `Start that shard with the same command, and run this one again. ${Flag.waitForShards} sets how long it waits.`,
+    meaning: "A mirror or sourcing stream was not restored because the shard for its origin stream is not running.",
+    hint: `Start the missing shard with the same command, then retry. To wait longer, increase ${Flag.waitForShards}.`,
   },
   ORIGIN_NOT_RESTORED: {
     exit: ExitCode.incomplete,
-    meaning: "A mirror or source was not restored, because another shard has failed to restore its origin.",
-    hint: "Correct what that shard has reported. Then run it again, and this one too.",
+    meaning: "A mirror or sourcing stream was not restored because another shard failed to restore its origin stream.",
+    hint: "Fix the failed shard's error and rerun it. Then rerun this shard.",
   },
   RESTORE_FAILED: {
     exit: ExitCode.failed,
-    meaning: "The server refused the restore. What this run had created was removed.",
-    hint: "Correct what the server describes in the message, then run the command again.",
+    meaning: "The server rejected the restore. The changes were rolled back.",
+    hint: "Fix the error that the server reported, then retry.",
   },
   RESTORE_MISMATCH: {
     exit: ExitCode.failed,
-    meaning: "The server reported success, but the stream differs from the archive.",
-    hint: "Look at the differences in the message before you use the stream.",
+    meaning: "The server reported success, but the restored stream does not match the backup.",
+    hint: "Review the listed differences before you use the stream.",
   },
   NO_ROOM_LEFT: {
     exit: ExitCode.incomplete,
-    meaning: "An append has left old messages out, because they would have pushed live ones out. The others are back.",
-    hint: "Raise the stream's limits, or wait until it has room. Then run the same command again: it adds nothing twice.",
+    meaning: "Some lost messages were not appended because the stream's limits would have evicted live messages.",
+    hint: "Raise the stream's limits or wait for free capacity, then rerun the command. No duplicates will be added.",
   },
   CONSUMER_NOT_FOUND: {
     exit: ExitCode.failed,
-    meaning: "The backup has no durable consumer with this name.",
-    hint: hintWith`See which consumers have lost their positions: ${suggested`relight undo`}`,
+    meaning: "The backup contains no durable consumer with this name.",
+    hint: hintWith`To list the consumers that lost their positions, run: ${suggested`relight undo`}`,
   },
   CONSUMERS_LEFT: {
     exit: ExitCode.incomplete,
-    meaning: "The stream lacks nothing, but a consumer still has the settings that a killed swap gave it.",
-    hint: "See that its worker runs, and run the same command again.",
+    meaning: "The stream is fully restored, but a consumer still has temporary settings from an interrupted undo.",
+    hint: "Make sure the consumer's client is running, then rerun the command.",
   },
   KEYS_LEFT: {
     exit: ExitCode.incomplete,
-    meaning:
-      "Some keys or objects were left alone: they changed meanwhile, or cannot be written. The others are written.",
-    hint: "Look at the reason that is listed with each, then run the same command again.",
+    meaning: "Some keys or objects were skipped because they changed during the restore or could not be written.",
+    hint: "Check the reason listed for each skipped key or object, then rerun the command.",
   },
   PARTIAL: {
     exit: ExitCode.incomplete,
-    meaning: "Some of the streams succeeded and some failed.",
-    hint: "Correct the failures in the report, then run the command again for those streams.",
+    meaning: "The operation failed for some streams.",
+    hint: "Fix the reported errors, then rerun the command for the failed streams.",
   },
 
   // Recovering a cluster
   PLAN_OUTDATED: {
     exit: ExitCode.incomplete,
-    meaning: "The cluster has changed since the plan was made, so this step was not done.",
-    hint: "Run the command again: it makes a new plan.",
+    meaning: "The cluster changed after the plan was created, so this step was not run.",
+    hint: "Run the command again to create a new plan.",
   },
   STEP_UNVERIFIED: {
     exit: ExitCode.failed,
-    meaning: "The cluster accepted a step of the recovery, but its effect was not seen in time.",
-    hint: "Check the cluster with relight cluster status. Then run relight cluster apply again; it continues from there.",
+    meaning: "The cluster accepted a recovery step, but Relight timed out waiting for it to take effect.",
+    hint: "Check the cluster with relight cluster status. Then rerun relight cluster apply to resume.",
   },
 
   // Local servers (demo, drills, tests)
   SERVER_NOT_FOUND: {
     exit: ExitCode.failed,
     meaning: "No nats-server of this version could be found or downloaded.",
-    hint: "Put nats-server on PATH, or set NATS_SERVER to its path.",
+    hint: "Add nats-server to PATH, or set NATS_SERVER to its path.",
   },
   SERVER_START_FAILED: {
     exit: ExitCode.failed,
-    meaning: "A local nats-server did not start.",
-    hint: "Correct what its last log lines in the message describe.",
+    meaning: "A local nats-server failed to start.",
+    hint: "Check the server log in the error message for the cause.",
   },
 } as const satisfies Record<string, CatalogueEntry>;
 
@@ -521,7 +518,7 @@ export function asRelightError(error: unknown): RelightError {
   if (error instanceof RelightError) return error;
   // This is what a signal throws if it was aborted without a reason.
   if (error instanceof Error && error.name === "AbortError") {
-    return new RelightError("CANCELLED", "Relight was stopped before it had finished", { cause: error });
+    return new RelightError("CANCELLED", "the operation was cancelled", { cause: error });
   }
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return new RelightError("INTERNAL", text, { cause: error });

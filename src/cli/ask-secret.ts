@@ -4,10 +4,10 @@ import { RelightError } from "../errors.ts";
 import { terminalText } from "./output/print-text.ts";
 
 /** Prompts on the terminal without echo. Without a terminal, it throws USAGE and suggests setting `variable`. */
-export async function askSecret(question: string, variable = "RELIGHT_PASSWORD"): Promise<string> {
+export async function askSecret(question: string, variable = "RELIGHT_PASSWORD", hint?: string): Promise<string> {
   if (!process.stdin.isTTY) {
-    throw new RelightError("USAGE", "the repository needs a password, and there is no terminal to ask on", {
-      hint: `Set ${variable}, or pass a file or a command that has the password: see --help.`,
+    throw new RelightError("USAGE", "a password is required, but stdin is not a terminal", {
+      hint: hint ?? `Set ${variable}, or specify a password file (see --help).`,
     });
   }
   process.stderr.write(terminalText(question));

@@ -74,7 +74,7 @@ const topCommands: Readonly<Record<string, Readonly<Record<string, Register>>>> 
     check: registerRepositoryCheck,
     stats: registerRepositoryStats,
   },
-  "Look into a repository:": {
+  "Browse a repository:": {
     ls: registerRepositoryList,
     find: registerRepositoryFind,
     cat: registerRepositoryCat,
@@ -91,31 +91,29 @@ const topCommands: Readonly<Record<string, Readonly<Record<string, Register>>>> 
     release: registerRelease,
     thaw: registerThaw,
   },
-  "Always on:": { agent: registerAgent, status: registerStatus, web: registerWeb },
+  "Services:": { agent: registerAgent, status: registerStatus, web: registerWeb },
 };
 
 /** Builds the command tree. If `wanted` is one of `topCommands`, the others are left out to save time. */
 export function buildProgram(wanted?: string): Command {
   const program = new Command("relight")
-    .description(
-      "Disaster recovery for NATS JetStream: backups that are proven to restore, and clusters that come back.",
-    )
-    .version(builtVersion, "--version", "print the version and the commit")
+    .description("Disaster recovery for NATS JetStream: restore-tested backups and cluster recovery.")
+    .version(builtVersion, "--version", "print the version and commit")
     .configureHelp(helpFormat)
     .configureOutput({ writeOut: (text) => process.stdout.write(wrapProse(text, process.stdout.columns ?? 80)) })
     .showSuggestionAfterError()
-    .showHelpAfterError("(run with --help for the options)")
+    .showHelpAfterError("(run with --help for usage)")
     .addHelpText(
       "after",
       "\nExamples:\n" +
-        "  relight setup                            protect a server, step by step\n" +
-        "  relight init -r /backups/nats            make a repository\n" +
-        "  relight backup -r /backups/nats          back up every stream into it\n" +
-        "  relight undo ORDERS -r /backups/nats     bring back what a purge took\n" +
-        "  relight stream backup ORDERS ./backup1   back up one stream, as a directory\n" +
-        "  relight cluster status                   show what a cluster has lost\n" +
-        "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
-        "Commands take the repository, its key and the connection from the file of relight setup, or that in RELIGHT_CONFIG.\n",
+        "  relight setup                            set up backups interactively\n" +
+        "  relight init -r /backups/nats            create a repository\n" +
+        "  relight backup -r /backups/nats          back up all streams\n" +
+        "  relight undo ORDERS -r /backups/nats     restore purged messages\n" +
+        "  relight stream backup ORDERS ./backup1   back up one stream to a directory\n" +
+        "  relight cluster status                   show the health of a cluster\n" +
+        "\nConnection settings match the nats CLI: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
+        "Defaults come from the configuration file that relight setup wrote, or from the file in RELIGHT_CONFIG.\n",
     );
   addConnectionOptions(addFlags(program, ["verbose", "quiet"]), { hideHelp: true });
   const [, register = registerAll] =
@@ -136,20 +134,20 @@ function registerAll(program: Command): void {
     for (const register of Object.values(commands)) register(program);
   }
 
-  program.commandsGroup("Single backups, as directories:");
+  program.commandsGroup("Backup directories (nats CLI format):");
   const stream = program
     .command("stream")
     .aliases(["str", "st", "ms", "s"])
-    .description("back up, restore and inspect single streams");
+    .description("back up, restore and inspect individual streams");
   registerStreamBackup(stream);
   registerStreamRestore(stream);
   registerStreamList(stream);
   registerStreamInfo(stream);
   registerStreamCluster(stream);
-  const account = program.command("account").alias("a").description("back up and restore every stream of an account");
+  const account = program.command("account").alias("a").description("back up and restore all streams in an account");
   registerAccountBackup(account);
   registerAccountRestore(account);
-  const archive = program.command("archive").description("inspect, convert and edit backups; needs no server");
+  const archive = program.command("archive").description("inspect, convert and edit backups offline");
   registerArchiveInfo(archive);
   registerArchiveVerify(archive);
   registerArchiveMessages(archive);
@@ -159,19 +157,16 @@ function registerAll(program: Command): void {
   registerArchiveExtract(archive);
 
   program.commandsGroup("Clusters:");
-  const cluster = program.command("cluster").description("show what a cluster has lost, and recover it");
+  const cluster = program.command("cluster").description("diagnose and recover a cluster");
   registerClusterStatus(cluster);
   registerClusterDoctor(cluster);
   registerClusterVerify(cluster);
   registerClusterPlan(cluster);
   registerClusterApply(cluster);
   registerClusterWatch(cluster);
-  const server = program
-    .command("server")
-    .aliases(["srv", "sys", "system"])
-    .description("change which servers belong to the cluster");
+  const server = program.command("server").aliases(["srv", "sys", "system"]).description("manage cluster membership");
   registerServerRaft(server);
-  const drill = program.command("drill").description("rehearse a recovery on servers that are started for it");
+  const drill = program.command("drill").description("test a recovery on temporary servers");
   registerDrillCluster(drill);
   registerDrillRestore(drill);
   registerDrillList(drill);
@@ -182,7 +177,7 @@ function registerAll(program: Command): void {
   registerSchema(program);
   program
     .command("version")
-    .description("print the version and the commit")
+    .description("print the version and commit")
     .addHelpText("after", examples("version"))
     .action(() => printText(`${builtVersion}\n`));
 }

@@ -18,7 +18,7 @@ const shownEvidence = 4;
  * aborted.
  */
 export function confirmStep(step: PlanStep, signal: AbortSignal): Promise<boolean> {
-  const evidence = step.evidence.slice(0, shownEvidence).map((text) => `     Seen:  ${readableTimes(text)}`);
+  const evidence = step.evidence.slice(0, shownEvidence).map((text) => `     Found: ${readableTimes(text)}`);
   const lines = [
     "",
     `${step.kind} ${targetOf(step)}`,
@@ -43,8 +43,8 @@ export function confirmUpdate(yes: boolean, signal: AbortSignal): NonNullable<Up
 export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortSignal): Promise<boolean> {
   if (plans.every(({ merge }) => merge?.found === "missing")) return true;
   if (process.stdin.isTTY) return await confirm([], signal);
-  throw new RelightError("USAGE", "this command asks first, and there is no terminal; nothing was changed", {
-    hint: `Run it again with ${Flag.yes}.`,
+  throw new RelightError("USAGE", "confirmation is required, but stdin is not a terminal; nothing was changed", {
+    hint: `Rerun the command with ${Flag.yes}.`,
   });
 }
 
@@ -52,15 +52,15 @@ export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortS
 function givenUpLines(streams: readonly GivenUpStream[]): readonly string[] {
   const lines = streams.slice(0, shownStreams).map(({ account, stream, backup, lacks }) => {
     const name = `     ${account}/${stream}`;
-    if (backup === null) return `${name} is lost: no backup has it.`;
-    const back = `${name} comes back as of ${timeText(backup.takenAt)} (${countText(backup.messages, "message")}).`;
-    return lacks === null ? back : `${back} Later messages are lost.`;
+    if (backup === null) return `${name} will be permanently lost (no backup).`;
+    const back = `${name} will be restored as of ${timeText(backup.takenAt)} (${countText(backup.messages, "message")}).`;
+    return lacks === null ? back : `${back} Newer messages will be lost.`;
   });
   const more = streams.length - shownStreams;
   return [
-    `The last copy of ${countText(streams.length, "stream")} goes with it:`,
+    `This step discards the last replica of ${countText(streams.length, "stream")}:`,
     ...lines,
-    ...(more > 0 ? [`     and ${more} more: relight cluster plan --json names them`] : []),
+    ...(more > 0 ? [`     and ${more} more (see relight cluster plan --json)`] : []),
   ];
 }
 

@@ -19,7 +19,7 @@ export function givenKeys(command: Command): GivenKeys | undefined {
     const [flag] = optionWords(
       withoutConfigured(command, { ...ways, ...systemFlags(command), ...accountFlags(command) }),
     );
-    if (flag !== undefined) throw new RelightError("USAGE", `${flag} needs ${Flag.allAccounts}`);
+    if (flag !== undefined) throw new RelightError("USAGE", `${flag} requires ${Flag.allAccounts}`);
     return undefined;
   }
   const nowhere = resolveConnectionSettings({ context: false }, {});

@@ -14,13 +14,9 @@ export class Loudness implements Disposable {
   set(command: Command): void {
     const { verbose, quiet } = command.optsWithGlobals<{ verbose?: boolean; quiet?: boolean }>();
     if (quiet && runsUntilStopped(command)) {
-      throw new RelightError(
-        "USAGE",
-        `${Flag.quiet} waits for the exit code, and this command runs until it is stopped`,
-        {
-          hint: `Leave out ${Flag.quiet}.`,
-        },
-      );
+      throw new RelightError("USAGE", `${Flag.quiet} is not supported by long-running commands`, {
+        hint: `Remove ${Flag.quiet}.`,
+      });
     }
     if (quiet) holdText();
     if (verbose) this.#listening = listenToRequests(printRequest);

@@ -32,13 +32,14 @@ export async function openAccountOf(
   const { states, expired } = await matchStreams(repository, { ...selection, withGone: true });
   const byAccount = Map.groupBy([...states.map(({ entry }) => entry), ...expired], (entry) => entry.account);
   const [account, other] = byAccount.keys();
-  if (account === undefined) throw new RelightError("NO_STREAMS", "the repository has no stream at that time");
+  if (account === undefined)
+    throw new RelightError("NO_STREAMS", "the repository contains no streams at that point in time");
   if (other !== undefined) {
     const choices = [...byAccount].map(([one, own]) =>
       own.length === 1 && own[0] ? keyOf(own[0]) : keyOf({ account: one, stream: "*" }),
     );
     throw new RelightError("USAGE", `the streams belong to several accounts: ${shortNameList([...byAccount.keys()])}`, {
-      hint: `Name those of one account, such as ${choices
+      hint: `Specify streams from a single account, e.g. ${choices
         .slice(0, 2)
         .map((one) => shellCommand`${one}`)
         .join(

@@ -18,8 +18,8 @@ export async function readOneBackup(path: string, options: ReadBackupOptions = {
   const [only] = found;
   if (only && found.length === 1) return only;
   const names = found.map(({ stream }) => stream).join(", ");
-  throw new RelightError("USAGE", `${path} holds the backups of several streams: ${names}`, {
-    hint: "Give the directory of one of them.",
+  throw new RelightError("USAGE", `${path} contains several stream backups: ${names}`, {
+    hint: "Specify the directory of a single stream.",
   });
 }
 

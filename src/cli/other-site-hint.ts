@@ -22,11 +22,11 @@ export function otherSiteHint(command: Command, site: string, to: string): strin
   // An undo is refused across sites.
   if (command.name() === "undo") {
     const plan = suggested`relight restore latest ${command.args} --at ${at?.toISOString()} --site ${site} --dry-run`;
-    return suggest(hintWith`To see what those would restore: ${plan}`);
+    return suggest(hintWith`To preview a restore from site ${site}, run: ${plan}`);
   }
   const again = shellCommand`relight restore ${command.args.map(fixedTime)} --site ${site} ${{ typed: typedWords() }}`;
-  const replacing = `\n  To replace the streams that ${to} has by then, add ${Flag.ifExists} replace ${Flag.toSite} ${to}.`;
+  const replacing = `\n  To replace streams that already exist in ${to}, add ${Flag.ifExists} replace ${Flag.toSite} ${to}.`;
   // This run then creates the streams, so they are in the way of the next one.
   const creates = !dryRun && ifExists === "fail" && !usesSite(command);
-  return `To restore those instead: ${again}${creates ? replacing : ""}`;
+  return `To restore from site ${site} instead, run: ${again}${creates ? replacing : ""}`;
 }

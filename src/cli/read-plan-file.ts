@@ -11,9 +11,9 @@ import { readLimited } from "../system/files/read-limited.ts";
 export async function readPlanFile(path: string): Promise<ClusterPlanJson> {
   const bytes = await readLimited(path, { kind: "a plan", code: "USAGE" });
   const text = savedText(bytes, { name: path, code: "USAGE" });
-  const hint = hintWith`Make one: ${suggested`relight cluster plan --json`} > plan.json`;
+  const hint = hintWith`To create a plan, run: ${suggested`relight cluster plan --json`} > plan.json`;
   const excess = excessOf(text, 2_000_000);
-  if (excess) throw new RelightError("USAGE", `${path} is not a plan: ${excess}`, { hint });
+  if (excess) throw new RelightError("USAGE", `${path} is not a valid plan file: ${excess}`, { hint });
   const plan = jsonIn<Partial<ClusterPlanJson> | null>(text);
   const isPlan =
     plan?.format === "relight-cluster-plan" &&
@@ -21,7 +21,7 @@ export async function readPlanFile(path: string): Promise<ClusterPlanJson> {
     Array.isArray(plan.steps) &&
     plan.steps.every((step) => typeof step?.id === "string");
   if (!isPlan) {
-    throw new RelightError("USAGE", `${path} is not a plan that this release can read`, { hint });
+    throw new RelightError("USAGE", `${path} is not a plan file, or its version is not supported`, { hint });
   }
   return plan as ClusterPlanJson;
 }

@@ -73,9 +73,9 @@ export async function runCommand(
       process.exit(ExitCode.cancelled);
     }
     const names = [...unfinished].map(({ stream }) => `"${stream}"`).join(", ");
-    const missing = names && `, without ${names}`;
+    const missing = names && ` and leave ${names} unfinished`;
     // Else nobody is there to press it, as when systemd stops a service.
-    const again = process.stderr.isTTY ? `; press Ctrl-C again to leave at once${missing}` : "";
+    const again = process.stderr.isTTY ? `; press Ctrl-C again to exit immediately${missing}` : "";
     process.stderr.write(terminalText(`\nrelight: ${stopping}${again}\n`));
     controller.abort(error);
   };

@@ -37,6 +37,9 @@ it("the released spellings mean what the ones in the help mean", () => {
     ["restore latest --until-seq 7 --repo /r", "restore latest --last-seq 7 -r /r"],
     ["archive convert a b --from-seq 2 --rename B --to v1", "archive convert a b --first-seq 2 --as B --to v1"],
     ["archive extract a b --name B", "archive extract a b --as B"],
+    ["verify --subset 5%", "verify --read-data-subset 5%"],
+    ["forget --keep-moments 3d", "forget --keep-point-in-time 3d"],
+    ["web --sign-in u --behind-proxy https://a", "web --users-file u --public-url https://a"],
     ["agent --config f", "agent --agent-config f"],
     ["status --config f", "--agent-config f status"],
     ["--tls-first stream ls --domain hub", "stream ls --tlsfirst --js-domain hub"],
@@ -57,7 +60,7 @@ it("each command that opens a repository takes --repo and the agent's file, and 
 
 it("the first page of the help has a dozen commands, and says where the others are", () => {
   const page = buildProgram().configureHelp(firstPageFormat).helpInformation();
-  const [, listed = ""] = /Everyday commands:\n(.*?)\n\n/s.exec(page) ?? [];
+  const [, listed = ""] = /Common commands:\n(.*?)\n\n/s.exec(page) ?? [];
   assert.equal(listed.split("\n").length, 12);
   assert.match(page, /more commands: relight help --all/);
 });

@@ -17,7 +17,7 @@ export function loadFailureHint(locations: readonly StreamLocation[]): string {
   return (
     `${server ? `On server ${server}, copy` : "Copy"} ${directory} to a safe location, and find the cause in the server log. ` +
     "If the encryption key is wrong or missing, restart the server with the correct key. " +
-    "Do not create the stream with a wrong key: that destroys its messages. " +
+    "Do not recreate the stream while the key is wrong, because that destroys its messages. " +
     "If only meta.inf is damaged, create the stream with its original configuration, then restart the server to load its consumers. " +
     "To restore a backup instead, move the directory out of the store and run the restore again."
   );

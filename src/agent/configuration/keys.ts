@@ -2,7 +2,6 @@ import { Flag } from "../../hints/flag.ts";
 import { addressForms, storeOptions } from "../../repository/store/store-kinds.ts";
 import * as time from "./durations.ts";
 import {
-  formerly,
   type Keys,
   type Kind,
   list,
@@ -19,12 +18,9 @@ import * as of from "./scalars.ts";
 
 /** When something is done. */
 const whenKeys = {
-  every: optional(time.short, "5m", "Interval between runs."),
-  cron: optional(of.cron, '"0 3 * * *"', "Cron schedule, instead of `every`."),
-  timezone: formerly(
-    "time zone",
-    optional(of.timeZone, "Europe/Berlin", "Time zone for `cron`. Default: the host's time zone."),
-  ),
+  every: optional(time.short, "5m", "How often."),
+  cron: optional(of.cron, '"0 3 * * *"', "In place of `every`."),
+  "time zone": optional(of.timeZone, "Europe/Berlin", "For `cron`; default: the host's."),
 } satisfies Keys;
 
 /** The settings of all kinds of store. `storeSettingsOf` reads their values, so they need no types. */
@@ -32,45 +28,38 @@ function storeKeys(isCopy: boolean): object {
   const kinds: Readonly<Record<string, Kind<string>>> = { url: of.endpoint, file: of.path };
   const entries = storeOptions.flatMap(({ words, value, check, key }) => {
     const kind = check ? of.checkedText(check.wanted, check.fits) : (kinds[value] ?? of.text);
-    return key && (isCopy || !key.onlyForCopies) ? [[words.join("_"), optional(kind, key.example, key.about)]] : [];
+    return key && (isCopy || !key.onlyForCopies) ? [[words.join(" "), optional(kind, key.example, key.about)]] : [];
   });
   return Object.fromEntries(entries);
 }
 
 /** What opens a repository. */
 const repositoryKeys = {
-  password_file: optional(
-    of.path,
-    "password",
-    "File that contains the repository password. Default: $RELIGHT_PASSWORD_FILE, $RELIGHT_PASSWORD_COMMAND or $RELIGHT_PASSWORD.",
-  ),
-  password_command: optional(of.command, "pass relight", "Shell command that prints the repository password."),
-  identity: optional(list(of.path), "key.txt", "age identity file (private key), instead of a password."),
+  "password file": optional(of.path, "password", "File with the repository's password; default: $RELIGHT_PASSWORD."),
+  "password command": optional(of.command, "pass relight", "Shell command that prints the password."),
+  identity: optional(list(of.path), "key.txt", "File with a secret age key, in place of a password."),
 } satisfies Keys;
 
 /** Which backups stay. */
 export const keepKeys = {
-  keep_within: optional(time.age, "48h", "Keep all backups newer than this duration."),
-  keep_last: optional(of.count, "10", "Keep the last n backups."),
-  keep_hourly: optional(of.count, "168", "Keep the last n hourly backups."),
-  keep_daily: optional(of.count, "3650", "Keep the last n daily backups."),
-  keep_weekly: optional(of.count, "52", "Keep the last n weekly backups."),
-  keep_monthly: optional(of.count, "24", "Keep the last n monthly backups."),
-  keep_yearly: optional(of.count, "7", "Keep the last n yearly backups."),
-  keep_point_in_time: formerly(
-    "keep moments",
-    optional(time.age, "7d", "Point-in-time recovery window for continuously backed-up streams. Default: 2d."),
-  ),
+  "keep within": optional(time.age, "48h", "Keeps all backups younger than this."),
+  "keep last": optional(of.count, "10", "Keeps the last ones."),
+  "keep hourly": optional(of.count, "168", "Keeps the last one of each hour."),
+  "keep daily": optional(of.count, "3650", "The same for days."),
+  "keep weekly": optional(of.count, "52", "The same for weeks."),
+  "keep monthly": optional(of.count, "24", "The same for months."),
+  "keep yearly": optional(of.count, "7", "The same for years."),
+  "keep moments": optional(time.age, "7d", "Keeps every moment of followed streams for this long. Default: 2d."),
 } satisfies Keys;
 
 export const streamRetentionKeys = {
-  retention: optional(section(keepKeys), "", "Retention rules for these streams. They override the global rules."),
+  retention: optional(section(keepKeys), "", "Replaces the global retention rules for these streams."),
 } satisfies Keys;
 
 const targetKeys = {
-  rpo: formerly("lose at most", optional(time.short, "2m", "RPO for these streams.")),
-  rto: formerly("back within", optional(time.short, "10m", "RTO for these streams.")),
-  priority: optional(of.count, "1", "`relight restore` restores streams with a higher priority first."),
+  "lose at most": optional(time.short, "2m", "As above, for these streams."),
+  "back within": optional(time.short, "10m", "As above, for these streams."),
+  priority: optional(of.count, "1", "`relight restore` brings streams with a higher one back first."),
   ...streamRetentionKeys,
 } satisfies Keys;
 
@@ -79,60 +68,60 @@ export const accountKeys = {
   context: optional(
     list(of.context),
     "prod",
-    "nats CLI context (name or .json file) of the account to back up. Use a list for multiple accounts.",
+    "The accounts to back up: one or several contexts of the nats CLI, by name or .json file.",
   ),
-  server: optional(of.text, "nats://127.0.0.1:4222", "NATS server URLs (comma-separated), instead of `context`."),
-  creds: optional(list(of.path), "app.creds", "User credentials file for `server`. Use a list for multiple accounts."),
-  user: optional(of.text, "backup", "NATS username, instead of `creds`."),
+  server: optional(of.text, "nats://127.0.0.1:4222", "In place of contexts: servers, with commas between them."),
+  creds: optional(
+    list(of.path),
+    "app.creds",
+    "For `server`: credentials of a user. Several, if there are several accounts.",
+  ),
+  user: optional(of.text, "backup", "In place of `creds`: the name of a NATS user."),
   password: optional(
-    of.secretText("a string"),
+    of.secretText("a text"),
     "$NATS_PASSWORD",
-    "Password of the NATS user (not the repository password).",
+    "That user's password. It does not open the repository.",
   ),
-  token: optional(of.secretText("a string"), "$NATS_TOKEN", "NATS authentication token, instead of `creds`."),
-  nkey: optional(of.path, "app.nk", "NKEY seed file, instead of `creds`."),
-  tls_ca: optional(of.path, "ca.pem", "CA certificate file for `server`. Default: the system trust store."),
-  tls_cert: optional(of.path, "client.pem", "TLS client certificate file for `server`."),
-  tls_key: optional(of.path, "client-key.pem", "Private key file for `tls_cert`."),
-  tls_first: optional(of.truth, "true", "Perform the TLS handshake before `server` sends its INFO message."),
-  js_domain: optional(of.text, "hub", "JetStream domain for `server`."),
+  token: optional(of.secretText("a text"), "$NATS_TOKEN", "In place of `creds`: a token."),
+  nkey: optional(of.path, "app.nk", "In place of `creds`: file with the seed of an NKEY."),
+  "tls ca": optional(
+    of.path,
+    "ca.pem",
+    "For `server`: the authorities that sign its certificate; default: the system's.",
+  ),
+  "tls cert": optional(of.path, "client.pem", "For `server`: the client's certificate."),
+  "tls key": optional(of.path, "client-key.pem", "The key of that certificate."),
+  "tls first": optional(of.truth, "true", "For `server`: the TLS handshake comes before the server's greeting."),
+  "js domain": optional(of.text, "hub", "For `server`: the JetStream domain."),
 } satisfies Keys;
 
 /** The system account, and the ways from there into all others. */
 export const siteKeys = {
-  system_context: optional(
+  "system context": optional(
     of.context,
     "sys",
-    "nats CLI context of the system account. Enables cluster monitoring and detects accounts that are not backed up.",
+    "A context of the system account. With it the agent also watches the cluster, and sees which accounts it leaves out.",
   ),
-  system_creds: optional(
-    of.path,
-    "sys.creds",
-    "System account credentials file for the same servers, instead of `system_context`.",
-  ),
-  all_accounts: optional(
+  "system creds": optional(of.path, "sys.creds", "In place of `system context`: credentials for the same servers."),
+  "all accounts": optional(
     of.truth,
     "true",
-    "Back up every account visible to the system account, including its JWT. New accounts are discovered at the next backup.",
+    "Backs up every account that the system account sees, with its JWT. New accounts are found at the next backup.",
   ),
-  signing_keys: optional(
+  "signing keys": optional(
     of.path,
     "/etc/relight/keys",
-    "Directory of account signing keys, used by `all_accounts` to issue short-lived users.",
+    "For `all accounts`: a directory with their signing keys, which issue short-lived users.",
   ),
-  credentials_command: optional(
+  "credentials command": optional(
     of.command,
     "/usr/local/bin/nats-creds",
-    "Shell command that prints the credentials for a given account, used by `all_accounts`.",
+    "For `all accounts`: a shell command that gets an account, and prints credentials.",
   ),
 } satisfies Keys;
 
 export const placeKeys = {
-  repository: required(
-    of.place,
-    "/backups/nats",
-    `Repository location: ${addressForms}. Create the repository with \`relight init\`.`,
-  ),
+  repository: required(of.place, "/backups/nats", `\`relight init\` makes it: ${addressForms}.`),
   ...storeKeys(false),
   ...repositoryKeys,
 } satisfies Keys;
@@ -141,84 +130,50 @@ export const siteNameKeys = {
   site: optional(
     of.siteName,
     "prod",
-    "Site name of these servers, for a repository shared by multiple sites. Default: detected automatically.",
+    "Names these servers in the repository, which may have several sites; default: Relight recognises them.",
   ),
 } satisfies Keys;
 
 export const copyPlaceKeys = {
-  repository: required(
-    of.place,
-    "s3://backups-dr/nats",
-    "Location of the copy. Create it with `relight init`. It has its own encryption keys.",
-  ),
+  repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
   ...storeKeys(true),
   ...repositoryKeys,
-  password_file: optional(
-    of.path,
-    "offsite-password",
-    "File that contains the password of the copy. Default: the main repository's password or identity.",
-  ),
+  "password file": optional(of.path, "offsite-password", "Default: what opens the repository above."),
 } satisfies Keys;
 
 /** Which streams are backed up. */
 export const choiceKeys = {
-  include: formerly(
-    "streams",
-    optional(list(of.stream), '[ORDERS, "KV_*"]', "Streams to back up. `*` is a wildcard. Default: all streams."),
+  streams: optional(
+    list(of.stream),
+    '[ORDERS, "KV_*"]',
+    "Only these streams; default: all. `*` stands for any letters.",
   ),
-  exclude: optional(list(of.stream), '["TMP_*"]', "Streams to exclude from backups."),
-  expect_purges: optional(list(of.stream), "[JOBS]", "Streams that can be purged without raising an alarm."),
-  expect_deletions: optional(
+  exclude: optional(list(of.stream), '["TMP_*"]', "Not these streams."),
+  "expect purges": optional(list(of.stream), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
+  "expect deletions": optional(
     list(of.stream),
     '["TENANT_*"]',
-    "Streams that can be deleted without raising an alarm. Their backups then expire. A disk failure still raises an alarm.",
+    "Deleting these streams raises no alarm, and their backups expire. A lost disk still raises one.",
   ),
-  audit_events: optional(
+  "audit events": optional(
     of.truth,
     "false",
-    "Subscribe to JetStream API audit events to detect purges within seconds. Default: true.",
+    "Subscribes to the servers' API audit events, to detect purges within seconds. Default: true.",
   ),
 } satisfies Keys;
 
 /** What the backups promise. */
 export const promiseKeys = {
-  rpo: formerly(
-    "lose at most",
-    optional(
-      time.short,
-      "15m",
-      "Recovery point objective: the maximum acceptable data loss. Backups run three times per RPO interval.",
-    ),
+  "lose at most": optional(
+    time.short,
+    "15m",
+    "How much may be lost when a server dies now. Backups are made three times as often.",
   ),
-  rto: formerly(
-    "back within",
-    optional(time.short, "1h", "Recovery time objective: the maximum acceptable time to restore a stream."),
-  ),
+  "back within": optional(time.short, "1h", "How long the restore of a stream may take."),
   targets: optional(
-    named("ORDERS", section(targetKeys), { checkName: of.checkTargetName }),
+    named("ORDERS", section(targetKeys)),
     "",
-    "Overrides per stream name or pattern. The last matching entry wins. `retention` is matched separately from the other keys.",
-  ),
-} satisfies Keys;
-
-const webKeys = {
-  users_file: formerly(
-    "sign in",
-    optional(of.path, "users", "File of users who can sign in. Add a user with `relight web user alice >> users`."),
-  ),
-  allow: optional(
-    list(of.change),
-    "[backup, restore, recover]",
-    "Actions that signed-in users can run. Each action implies `backup`. Default: none.",
-  ),
-  tls_cert: formerly(
-    "certificate",
-    optional(of.path, "tls.crt", "TLS certificate file. Access from other hosts requires TLS."),
-  ),
-  tls_key: formerly("certificate key", optional(of.path, "tls.key", "Private key file for `tls_cert`.")),
-  public_url: formerly(
-    "behind proxy",
-    optional(of.link, "https://relight.example.com", "Public URL of the web UI, if a reverse proxy terminates TLS."),
+    "Targets and retention for single streams or patterns. The last match counts, separately for `retention`.",
   ),
 } satisfies Keys;
 
@@ -234,82 +189,79 @@ export const keys = {
   shard: optional(
     of.shard,
     "0/4",
-    `Shard of this agent as index/count, starting at 0. Overridden by ${Flag.shard} and $RELIGHT_SHARD.`,
+    `This agent is one of several that share the streams; the first is 0. ${Flag.shard} and $RELIGHT_SHARD replace this.`,
   ),
 
   ...promiseKeys,
 
-  backup: usual(section(whenKeys), "", "Backup schedule. Default: derived from `rpo`."),
-  compare_within: optional(
+  backup: usual(section(whenKeys), "", "When to back up, if not by `lose at most`."),
+  "compare within": optional(
     time.long,
     "7d",
-    "Each backup compares a portion of the older messages with the server. All messages are compared within this period.",
+    "Each backup compares some older messages with the server, so that all are compared in this time.",
   ),
   verify: usual(
     switchable(
       section({
         ...whenKeys,
-        every: optional(time.longOrNever, "24h", "Interval between runs, or `never`."),
-        read: usual(of.percentage, "1%", "Percentage of the stored data to read, selected at random."),
+        every: optional(time.longOrNever, "24h", "How often; or: never."),
+        read: usual(of.percentage, "1%", "How much of the data is read, too, chosen at random."),
       }),
     ),
     "",
-    "Checks the integrity of the repository.",
+    "Checks that everything is there that a restore needs.",
   ),
-  verify_replicas: optional(
+  "verify replicas": optional(
     switchable(
       section({
         ...whenKeys,
-        every: optional(time.longOrNever, "1h", "Interval between runs, or `never`."),
+        every: optional(time.longOrNever, "1h", "How often; or: never."),
         read: usual(
           of.size,
           "1GiB",
-          "Amount of data to read per run, across all replicas. The next run resumes from there.",
+          "How much each run reads, of all replicas together. The next run continues there.",
         ),
-        rate: usual(of.size, "20MiB", "Maximum read rate per second."),
+        rate: usual(of.size, "20MiB", "The most that it reads in a second."),
       }),
     ),
     "",
-    "Compares stream replicas to detect corruption that the servers do not report. Disabled by default.",
+    "Reads the replicas of a cluster's streams and compares them, to find damage that no server reports. Off without this key.",
   ),
   drill: usual(
     switchable(
       section({
         ...whenKeys,
-        every: optional(time.longOrNever, "7d", "Interval between drills of each stream, or `never`."),
+        every: optional(time.longOrNever, "7d", "How often for each stream; or: never."),
         space: optional(
           of.size,
           "10GiB",
-          "Maximum disk space for a drill. Default: $RELIGHT_DRILL_SPACE, or the available space.",
+          "Disk space that a drill may use; default: $RELIGHT_DRILL_SPACE, or what is free.",
         ),
-        lift_max_age: optional(
+        "lift max age": optional(
           of.truth,
           "true",
-          `Restore with ${Flag.liftMaxAge}. Otherwise the drill reports how many messages have expired since the backup.`,
+          `Drill a restore with ${Flag.liftMaxAge}. Otherwise the drill notes how many messages have expired since the backup.`,
         ),
       }),
     ),
     "",
-    "Restores streams into a temporary nats-server on this host and compares every message. Set `drill: false` to disable drills.",
+    "Restores streams into a nats-server of its own on this host, and compares every message. `drill: false` turns it off.",
   ),
   retention: usual(
     switchable(
-      section(
-        {
-          ...whenKeys,
-          every: optional(time.longOrNever, "24h", "Interval between runs, or `never`."),
-          ...keepKeys,
-          max_repack_size: usual(
-            of.size,
-            "50GiB",
-            "Maximum amount of data to repack per run and repository when per-stream retention frees space.",
-          ),
-        },
-        { mainKey: "keep_within" },
-      ),
+      section({
+        ...whenKeys,
+        every: optional(time.longOrNever, "24h", "How often; or: never."),
+        ...keepKeys,
+        "max repack size": usual(
+          of.size,
+          "50GiB",
+          "With retention per stream: how much data one run may rewrite to free space, also in each copy.",
+        ),
+      }),
     ),
     "",
-    "Deletes backups that match no `keep_*` rule. Default: keep all backups for 48h, plus 168 hourly and 3650 daily backups. The latest backup of each stream is always kept.",
+    "Deletes backups that match no `keep` rule. Default: 48h, 168 hourly and 3650 daily ones. The last backup of a stream always stays.",
   ),
   copies: optional(
     named(
@@ -317,64 +269,64 @@ export const keys = {
       section({
         ...copyPlaceKeys,
         ...whenKeys,
-        every: optional(time.long, "24h", "Interval between runs."),
+        every: optional(time.long, "24h", "How often."),
         ...keepKeys,
       }),
-      { rule: { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "lowercase letters, digits and hyphens" } },
+      { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "small letters, digits and hyphens" },
     ),
     "",
-    "Off-site copies of the repository, by name. Their `keep_*` rules override the global rules, but not per-stream rules.",
+    "Further repositories, by names that you choose. They get copies of the backups. Their `keep` rules replace the global ones, but not those of a stream.",
   ),
 
   alarms: usual(
-    section(
-      {
-        name: optional(
-          of.text,
-          "prod-eu",
-          "Name of this installation in notifications. Default: its account, site and repository.",
-        ),
-        link: optional(
-          of.link,
-          "https://relight.example.com",
-          "Web UI URL to link to in notifications. Default: the `listen` address.",
-        ),
-        slack: optional(list(receiver), "$SLACK_WEBHOOK", "Slack incoming webhook URL."),
-        alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Prometheus Alertmanager URL."),
-        webhook: optional(
-          list(receiver),
-          "https://example.com/relight",
-          "URL that receives raised and resolved alarms as JSON.",
-        ),
-        command: optional(
-          of.placedCommand,
-          "./page-on-call",
-          "Shell command that receives each alarm as JSON on stdin.",
-        ),
-        subject: optional(
-          of.subject,
-          "relight.alarms",
-          "NATS subject to publish the `webhook` payload to. Uses the first configured account, or else the system account.",
-        ),
-      },
-      { mainKey: "webhook" },
-    ),
+    section({
+      name: optional(
+        of.text,
+        "prod-eu",
+        "Names this installation in alarms; default: its account, site and repository.",
+      ),
+      link: optional(
+        of.link,
+        "https://relight.example.com",
+        "Alarms link to the web UI here; default: where it listens.",
+      ),
+      slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook."),
+      alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
+      webhook: optional(list(receiver), "https://example.com/relight", "Gets each alarm and its end as JSON."),
+      command: optional(of.placedCommand, "./page-on-call", "Shell command that gets each alarm as JSON on stdin."),
+      subject: optional(
+        of.subject,
+        "relight.alarms",
+        "Gets what `webhook` gets, on this subject of the first user above, or else of the system account.",
+      ),
+    }),
     "",
-    "Notification channels for alarms. For a URL that requires credentials, use `{url: ..., token: $TOKEN}`.",
+    "Who is told when something is wrong, and when it is over. An address with credentials: {url: ..., token: $TOKEN}",
   ),
   heartbeat: optional(
     receiver,
     "https://example.com/ping",
-    "URL to ping after each fully successful backup. Use it with a monitor that alerts when the pings stop.",
+    "The agent calls this address after each fully successful backup. Have it alert you when the calls stop.",
   ),
-  listen: usual(of.address, "127.0.0.1:8420", "Listen address for the web UI, /metrics, /healthz and /readyz."),
-  web: formerly(
-    "page",
-    usual(
-      section(webKeys, { note: "the web UI is always enabled, at the `listen` address" }),
-      "",
-      "Access to the web UI. Default: read-only, from this host only.",
-    ),
+  listen: usual(of.address, "127.0.0.1:8420", "Address of the web UI, /metrics, /healthz and /readyz."),
+  page: usual(
+    section({
+      "sign in": optional(of.path, "users", "The people who may see it: relight web user alice >> users"),
+      allow: optional(
+        list(of.change),
+        "[backup, restore, recover]",
+        "What they may do besides looking; default: nothing. Each includes `backup`.",
+      ),
+      certificate: optional(of.path, "tls.crt", "Turns on TLS, which access from other hosts requires."),
+      "certificate key": optional(of.path, "tls.key", "The key of that certificate."),
+      "behind proxy": optional(
+        of.link,
+        "https://relight.example.com",
+        "The web UI's public address, if a proxy provides TLS.",
+      ),
+    }),
+    "",
+    "Who sees the web UI. Default: only this host, and nothing can be changed there.",
   ),
 } satisfies Keys;
 

@@ -34,11 +34,11 @@ interface Flags extends CutFlags, ProgressFlags, DryRunFlags {
 export function registerArchiveConvert(parent: Command): void {
   const command = parent
     .command("convert <in> <out> [version]")
-    .summary("write a backup in another format, for another server, under another name")
+    .summary("convert a backup to another format, server version or name")
     .description(
-      "Converts a stream's backup into a v1 archive (for every server up to 2.15), a v2 archive (2.15 and newer), the older CLI's\n" +
-        "stream_<name>.tgz, or the format for a given server version. Sequences, times and headers stay the same.\n" +
-        "For an account's backup, in either layout, it converts every stream. One that fails does not stop the others.",
+      "Converts a stream backup to a v1 archive (servers up to 2.15), a v2 archive (2.15 or newer), the older CLI's\n" +
+        "stream_<name>.tgz, or the format for a specific server version. Sequence numbers, timestamps and headers are preserved.\n" +
+        "For an account backup, it converts all streams and continues if one fails.",
     )
     .addOption(flagOption("toFormat"))
     .addOption(flagOption("as"));
@@ -48,9 +48,9 @@ export function registerArchiveConvert(parent: Command): void {
     .addOption(flagOption("noConsumers"))
     .addOption(flagOption("storage"))
     .addOption(flagOption("salvage"))
-    .addOption(dryRunOption("say what would be converted and left out; write nothing"))
+    .addOption(dryRunOption("show what would be converted without writing anything"))
     .addOption(flagOption("force"))
-    .addOption(progressOption("no progress bar"))
+    .addOption(progressOption("disable the progress bar"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -60,7 +60,7 @@ export function registerArchiveConvert(parent: Command): void {
         "  relight archive convert ./orders ./test --to v1 --as ORDERS_TEST\n" +
         "  relight archive convert ./damaged ./readable --salvage\n" +
         "  relight archive convert ./all ./new --to dir-for-server 2.12 --dry-run\n" +
-        "\nExit codes: 0 converted, 1 failed, 3 some streams failed, or a part could not be read with --salvage, 13 damaged.\n",
+        "\nExit codes: 0 converted, 1 failed, 3 some streams failed, or --salvage skipped unreadable data, 13 the backup is damaged.\n",
     )
     .action((input: string, target: string, version: string | undefined, flags: Flags) =>
       performCommand(command, {
@@ -140,8 +140,8 @@ async function convertAccountBackup(
 ): Promise<Converted> {
   const { input, target, flags } = conversion;
   if (flags.as !== undefined) {
-    throw new RelightError("USAGE", `${input} holds the backups of several streams, which ${Flag.as} cannot name`, {
-      hint: "Give the directory of one of them.",
+    throw new RelightError("USAGE", `${Flag.as} requires a single stream, but ${input} contains several`, {
+      hint: "Specify the directory of a single stream.",
     });
   }
   const { convertAccount } = await import("../../archive/edit/convert-account.ts");
@@ -170,17 +170,14 @@ function targetFormat({ to }: Flags, version: string | undefined): TargetFormat 
     const serverVersion =
       version === undefined ? undefined : parseServerVersion(/^v?\d+\.\d+$/.test(version) ? `${version}.0` : version);
     if (!serverVersion) {
-      throw new RelightError(
-        "USAGE",
-        `${Flag.toFormat} dir-for-server needs a server version, for instance 2.10 or 2.14.6`,
-      );
+      throw new RelightError("USAGE", `${Flag.toFormat} dir-for-server requires a server version, e.g. 2.10 or 2.14.6`);
     }
     return { serverVersion };
   }
   if (version !== undefined) {
     throw new RelightError(
       "USAGE",
-      `"${version}" is one argument too many: only ${Flag.toFormat} dir-for-server takes a version`,
+      `unexpected argument "${version}": only ${Flag.toFormat} dir-for-server takes a version`,
     );
   }
   if (to === "tgz") return { format: "v1" };

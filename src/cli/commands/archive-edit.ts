@@ -31,10 +31,10 @@ interface Flags extends SelectFlags, ProgressFlags, DryRunFlags {
 export function registerArchiveEdit(parent: Command): void {
   const command = parent
     .command("edit <in> [out]")
-    .summary("make a backup of a part of another backup")
+    .summary("create a filtered copy of a backup")
     .description(
-      "Copies a stream's backup with only those messages that pass all filters, and adjusts its consumers to them. The source is\n" +
-        "not changed. The copy is read back and proven.",
+      "Copies the messages that match all filters to a new backup, and adjusts the consumers to match. The source backup is\n" +
+        "not modified. The new backup is verified after it is written.",
     );
   addSelectOptions(command)
     .addOption(flagOption("lastPerSubject"))
@@ -45,9 +45,9 @@ export function registerArchiveEdit(parent: Command): void {
     .addOption(flagOption("obfuscate"))
     .addOption(flagOption("obfuscationKey"))
     .addOption(flagOption("salvage"))
-    .addOption(dryRunOption("say what would be kept, write nothing"))
+    .addOption(dryRunOption("show what would be kept without writing anything"))
     .addOption(flagOption("force"))
-    .addOption(progressOption("no progress bar"))
+    .addOption(progressOption("disable the progress bar"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -56,7 +56,7 @@ export function registerArchiveEdit(parent: Command): void {
         "  relight archive edit ./KV_users ./small --kv-compact --dry-run\n" +
         "  relight archive edit ./orders ./for-support --obfuscate\n" +
         "  relight archive edit ./damaged ./readable --salvage --after 24h\n" +
-        "\nExit codes: 0 edited, 1 failed, 3 a part could not be read with --salvage, 13 damaged.\n",
+        "\nExit codes: 0 edited, 1 failed, 3 --salvage skipped unreadable data, 13 the backup is damaged.\n",
     )
     .action((input: string, target: string | undefined, flags: Flags) =>
       performCommand<EditedBackup>(command, {
@@ -80,7 +80,7 @@ async function edit(
   const { editArchive } = await import("../../archive/edit/edit-archive.ts");
   const { stored, salvage } = context.use(await openOneBackup(context, input, flags.salvage ?? false));
   if (flags.kvCompact && !isBucket(stored.config ?? {})) {
-    throw new RelightError("USAGE", `${Flag.kvCompact} is for KV buckets, and ${input} is not the backup of one`);
+    throw new RelightError("USAGE", `${Flag.kvCompact} requires a KV bucket, but ${input} is not a KV bucket backup`);
   }
   const result = await editArchive(stored, {
     spec: specOf(flags),
@@ -113,7 +113,7 @@ function specOf(flags: Flags): EditSpec {
 function validate(target: string | undefined, flags: Flags): void {
   refuseEmptyRange(selectionOf(flags) ?? {});
   if (target === undefined && !flags.dryRun) {
-    throw new RelightError("USAGE", `name the directory for the edited backup, or pass ${Flag.dryRun}`);
+    throw new RelightError("USAGE", `specify a target directory, or pass ${Flag.dryRun}`);
   }
   if (flags.kvCompact && flags.lastPerSubject !== undefined) {
     throw new RelightError("USAGE", `${Flag.kvCompact} and ${Flag.lastPerSubject} cannot be used together`);

@@ -28,15 +28,15 @@ interface Flags extends ProgressFlags, DryRunFlags {
 export function registerArchiveExtract(parent: Command): void {
   const command = parent
     .command("extract <in> <store-dir>")
-    .summary("put a stream into the store of a server that is stopped")
+    .summary("extract a backup into a stopped server's store directory")
     .description(
-      "Puts a stream, or every stream of an account's backup, into the store directory (store_dir) of a standalone nats-server that\n" +
-        "is stopped. The server loads the stream when it starts. Use it only when no server runs: `relight stream restore` also\n" +
-        "compares the restored stream with the archive. The archive is proven and the store checked before anything is changed; the\n" +
-        "stream appears complete or not at all, and nothing is replaced. Stores of clustered servers are refused, as these delete\n" +
-        "streams that their cluster does not know.",
+      "Writes a stream or account backup into the store directory (store_dir) of a stopped, standalone nats-server.\n" +
+        "The server loads the streams on startup. If a server is running, prefer `relight stream restore`, which also\n" +
+        "verifies the restored stream. The archive and the store directory are checked first. Each stream is written\n" +
+        "atomically, and existing streams are never replaced. Clustered servers are not supported, because they delete\n" +
+        "streams that are missing from the cluster's metadata.",
     )
-    .addOption(flagOption("account", "account for the stream; in operator mode its public key (default: $G)"))
+    .addOption(flagOption("account", "target account; in operator mode, its public key (default: $G)"))
     .addOption(flagOption("as"))
     .addOption(flagOption("forServer"))
     .addOption(
@@ -46,9 +46,9 @@ export function registerArchiveExtract(parent: Command): void {
       ),
     )
     .addOption(flagOption("salvage"))
-    .addOption(progressOption("no progress bar"))
+    .addOption(progressOption("disable the progress bar"))
     .addOption(jsonOption())
-    .addOption(dryRunOption("prove the archive and say what would happen; change nothing"))
+    .addOption(dryRunOption("verify the archive and show what would be done without changing anything"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -56,7 +56,7 @@ export function registerArchiveExtract(parent: Command): void {
         "  relight archive extract ./orders /var/lib/nats --for-server 2.10 --dry-run\n" +
         "  relight archive extract ./stream_ORDERS.tgz ./scratch-store --account APP\n" +
         "  relight archive extract ./all /var/lib/nats --for-server 2.15\n" +
-        "\nExit codes: 0 extracted, 1 failed or refused, 3 some streams failed, or a part could not be read with --salvage, 13 the\narchive is damaged, 130 cancelled.\n",
+        "\nExit codes: 0 extracted, 1 failed, 3 some streams failed or --salvage skipped unreadable data, 13 the\narchive is damaged, 130 cancelled.\n",
     )
     .action((path: string, storeDirectory: string, flags: Flags) =>
       performCommand(command, {
@@ -113,9 +113,9 @@ async function extractAccountBackup(
 ): Promise<Extracted> {
   const { path, flags } = extraction;
   if (flags.as !== undefined || flags.salvage) {
-    const flag = flags.salvage ? `${Flag.salvage} takes` : `${Flag.as} is for`;
-    throw new RelightError("USAGE", `${flag} one stream, and ${path} holds the backups of several`, {
-      hint: "Give the directory of one of them.",
+    const flag = flags.salvage ? Flag.salvage : Flag.as;
+    throw new RelightError("USAGE", `${flag} requires a single stream, but ${path} contains several`, {
+      hint: "Specify the directory of a single stream.",
     });
   }
   const { extractStreams } = await import("../../extract/extract-streams.ts");

@@ -16,9 +16,9 @@ import { performCommand } from "../perform-command.ts";
 export function registerArchiveInfo(parent: Command): void {
   const command = parent
     .command("info <backup>")
-    .summary("show what a backup contains")
+    .summary("show the contents of a backup")
     .description(
-      "Reads a stream's backup to its end, and shows its configuration, counts, times, subjects, gaps and consumers.",
+      "Reads a stream backup and shows its configuration, message counts, timestamps, subjects, gaps and consumers.",
     )
     .addOption(flagOption("subjects"))
     .addOption(progressOption())
@@ -53,7 +53,7 @@ export function registerArchiveLookup(parent: Command): void {
   const command = parent
     .command("lookup <keyfile> <values...>")
     .summary("show the original names of an obfuscated backup")
-    .description("Looks up values of an obfuscated backup in its key file: names as a whole, subjects token by token.")
+    .description("Looks up the original values of obfuscated names and subjects in the backup's key file.")
     .addOption(jsonOption())
     .addHelpText("after", "\nExamples:\n  relight archive lookup ./for-support.keys.json 0k3l9c2vq0h1s5ab\n")
     .action((keyFile: string, values: readonly string[]) =>
@@ -69,7 +69,7 @@ export function registerArchiveLookup(parent: Command): void {
           json: (found) => printJson(found),
           remarks: (found) => {
             const unknown = found.filter(({ value, original }) => value === original).map(({ value }) => value);
-            if (unknown.length > 0) printMessage(`not in ${keyFile}: ${unknown.join(", ")}\n`);
+            if (unknown.length > 0) printMessage(`not found in ${keyFile}: ${unknown.join(", ")}\n`);
           },
         },
       }),
@@ -80,7 +80,7 @@ async function readKeyFile(keyFile: string): Promise<Obfuscator> {
   const obfuscator = await import("../../formats/edit/obfuscator.ts");
   const { savedText } = await import("../../formats/json/read-edited-json.ts");
   const bytes = await readFile(keyFile).catch((error: unknown) => {
-    throw new RelightError("BACKUP_NOT_FOUND", `the key file ${keyFile} cannot be read`, {
+    throw new RelightError("BACKUP_NOT_FOUND", `cannot read key file ${keyFile}`, {
       cause: error,
       hint: obfuscator.keyFileHint,
     });

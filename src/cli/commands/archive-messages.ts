@@ -19,7 +19,7 @@ interface Flags extends MessageFlags {
   readonly salvage?: boolean;
 }
 
-const salvageHelp = "read the readable part of a damaged backup, and list the rest on stderr (exit code 3)";
+const salvageHelp = "skip damaged parts of the backup and list them on stderr (exit code 3)";
 
 /** The commands that print messages of a backup: ls, find, cat, export. */
 export function registerArchiveMessages(parent: Command): void {
@@ -48,8 +48,8 @@ function registerList(parent: Command): void {
 function registerFind(parent: Command): void {
   const command = parent
     .command("find <backup>")
-    .summary("find messages, with their headers and the beginning of their payloads")
-    .description("Shows the messages that pass all filters, with their headers and the beginning of their payloads.");
+    .summary("search a backup for messages")
+    .description("Shows the messages that match all filters, with their headers and a payload preview.");
   addListOptions(
     addSelectOptions(command),
     `\nExamples:\n  relight archive find ./orders --header Nats-Msg-Id:4711 ${Flag.payloadMatch} refund\n`,
@@ -61,12 +61,12 @@ function registerCat(parent: Command): void {
     .command("cat <backup> <message>")
     .summary("write one payload, value or object to stdout")
     .description(
-      "Writes the payload of the message with this sequence to stdout, and nothing else. Of a KV bucket it also takes the name of a key\n" +
-        "or an object.",
+      "Writes the raw payload of the message with this sequence number to stdout. For a KV bucket or object store, you can\n" +
+        "specify a key or object name instead.",
     )
     .addOption(flagOption("isKey"))
     .addOption(flagOption("salvage", salvageHelp))
-    .addOption(jsonOption("the whole message as one JSON document"))
+    .addOption(jsonOption("print the whole message as JSON"))
     .addHelpText(
       "after",
       "\nExamples:\n  relight archive cat ./orders 4711 | jq .\n  relight archive cat ./KV_users alice\n",
@@ -91,9 +91,9 @@ function registerExport(parent: Command): void {
     .command("export <backup>")
     .summary("write messages to stdout as JSON lines")
     .description(
-      "Writes every message that passes the filters as a line of JSON: seq, time, subject, headers, data (text) or data_base64.",
+      "Writes every message that matches the filters as a line of JSON: seq, time, subject, headers, data (text) or data_base64.",
     )
-    .addOption(flagOption("base64", "every payload as base64"))
+    .addOption(flagOption("base64", "encode every payload as base64"))
     .addOption(jsonOption("has no effect: the output is always JSON lines"))
     .addOption(flagOption("salvage", salvageHelp));
   addSelectOptions(command)
@@ -108,7 +108,7 @@ function addListOptions(command: Command, examples: string): Command {
   return command
     .addOption(flagOption("limit"))
     .addOption(flagOption("salvage", salvageHelp))
-    .addOption(jsonOption("JSON lines"))
+    .addOption(jsonOption("print JSON lines"))
     .addHelpText("after", examples);
 }
 

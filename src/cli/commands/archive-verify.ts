@@ -17,18 +17,18 @@ type Verdict = { readonly source: StoredStream; readonly verdict: ArchiveVerdict
 export function registerArchiveVerify(parent: Command): void {
   const command = parent
     .command("verify <backup>")
-    .summary("prove backups without a server")
+    .summary("verify backup directories offline")
     .description(
-      "Decodes archives to their end, verifies every checksum in them, and compares them with their manifests. In object stores it\n" +
-        "also verifies the digest of each object. It takes the backup of a stream or of an account, in either layout. For a damaged\n" +
-        "backup it says what can still be read and which sequences are lost.",
+      "Reads each archive in full, verifies its checksums and compares it with its manifest. For object stores, it also\n" +
+        "verifies each object's digest. It accepts stream and account backups. For a damaged backup, it reports the\n" +
+        "readable messages and the lost sequence numbers.",
     )
     .addOption(progressOption())
-    .addOption(jsonOption("JSON lines on stdout: one for each backup, then a summary"))
+    .addOption(jsonOption("print one JSON line per backup, then a summary"))
     .addHelpText(
       "after",
       "\nExamples:\n  relight archive verify ./orders\n  relight archive verify ./all --json\n" +
-        "\nExit codes: 0 all sound, 13 one is damaged, 1 it cannot be read, 130 cancelled.\n",
+        "\nExit codes: 0 all backups are intact, 1 a backup cannot be read, 13 a backup is damaged, 130 cancelled.\n",
     )
     .action((path: string) =>
       performCommand<Counts, Verdict>(command, {
@@ -63,12 +63,12 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
   const lines: string[] = [];
   if (report) {
     const { live, lastSequence, consumers, format } = report;
-    const empty = lastSequence > 0 ? `, continues after sequence ${lastSequence}` : "";
+    const empty = lastSequence > 0 ? `, last sequence ${lastSequence}` : "";
     const range = live.messages > 0 ? sequencesText(live) : empty;
     lines.push(
       `${sound ? "✓" : "✗"} ${name}: ${countText(live.messages, "message")}${range}, ${countText(consumers.length, "consumer")}, ${format}`,
     );
-    if (sound && hashed) lines.push("  equal to its manifest, including the SHA-256");
+    if (sound && hashed) lines.push("  matches the manifest (SHA-256 verified)");
   } else lines.push(`✗ ${name}: damaged`);
   for (const { severity, message } of findings) lines.push(`  ${severity === "fatal" ? "✗" : "•"} ${message}`);
   if (readable) {
@@ -80,7 +80,7 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
     );
     if (live.messages > 0) {
       lines.push(
-        `  To back up the readable part: ${shellCommand`relight archive convert ${source.path} OUT --salvage`}`,
+        `  To recover the readable part: ${shellCommand`relight archive convert ${source.path} OUT --salvage`}`,
       );
     }
   }

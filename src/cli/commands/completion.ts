@@ -4,12 +4,12 @@ import { completionScripts, type Shell, shells } from "../output/completion-scri
 export function registerCompletion(program: Command): void {
   program
     .command("completion")
-    .summary("print a completion script for a shell")
+    .summary("print a shell completion script")
     .description(
-      "Prints a script that makes a shell complete relight's commands, flags and values, including the names of streams, servers and\n" +
-        "contexts, and directories with backups.",
+      "Prints a completion script for commands, flags and values, including stream names, server names, contexts\n" +
+        "and backup directories.",
     )
-    .addArgument(new Argument("<shell>", "the shell").choices(shells))
+    .addArgument(new Argument("<shell>", "shell name").choices(shells))
     .addHelpText(
       "after",
       "\nExamples:\n" +

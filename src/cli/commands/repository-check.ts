@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode, hintOf } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { SetupCheck } from "../../maintenance/check/setup-check.ts";
 import type { StoreReport } from "../../maintenance/check/try-store.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
@@ -37,20 +39,20 @@ export function registerRepositoryCheck(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("check")
-      .summary("find out whether a backup would work")
+      .summary("test the connections and permissions that backups need")
       .description(
-        "Tests everything a backup needs: the repository, its key and its store, the server, the user's permissions, and the clocks.\n" +
-          "It reads no messages and changes no backup. To check existing backups, use relight verify.",
+        "Tests access to the repository and its storage, the NATS connection, the user's permissions and clock skew.\n" +
+          "It does not check the stored data. For an integrity check, use `relight verify` or `relight verify --read-data`.",
       ),
   )
-    .addOption(flagOption("allowEmpty", "accept an account without streams"))
+    .addOption(flagOption("allowEmpty", "do not fail if the account has no streams"))
     .addOption(flagOption("thorough"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
       `${examples("check -r /backups/nats", "check --context app --account-context billing -r s3://backups/nats")}\n` +
-        "Exit codes: 0 all checks passed. Otherwise the first failure decides: 10 no repository, 12 wrong password, 14 the\n" +
-        "server or the store cannot be reached or refuses something, 1 anything else.\n",
+        "Exit codes: 0 all checks passed. Otherwise the first failure sets the code: 10 no repository, 12 wrong password, 14 the\n" +
+        "server or storage is unreachable or denied access, 1 any other error.\n",
     );
   addSiteOptions(addConnectionOptions(command)).action(async ({ allowEmpty, thorough, ...flags }: Flags) => {
     await performCommand(command, {
@@ -83,7 +85,11 @@ export function registerRepositoryCheck(parent: Command): void {
           // With short pages, the trials' listings need several.
           storeOf({ ...flags, repository }, { pageSize: 2 }),
         );
-        const check = { name: "conformance", text: error?.message ?? "the store passes every trial", error } as const;
+        const check = {
+          name: "conformance",
+          text: error?.message ?? "the storage passed all compatibility tests",
+          error,
+        } as const;
         context.onEvent(check);
         return { checks: [...checks, check], report };
       },
@@ -96,7 +102,13 @@ const renderer: Renderer<Checked, SetupCheck> = {
     printText(`${error ? "FAILED" : warning ? "note  " : "ok    "}  ${name}: ${text}\n`);
     if (error || warning) printText(`        ${error ? suggest(hintOf(error)) : warning}\n`);
   },
-  text: ({ report }) => report && printText(storeReportText(report)),
+  text({ checks, report }) {
+    if (report) printText(storeReportText(report));
+    const hasRepository = checks.some(({ name, error }) => name === "repository" && !error);
+    if (hasRepository) {
+      printText(suggest(hintWith`Stored data was not checked. To check it, run: ${suggested`relight verify`}\n`));
+    }
+  },
   json({ checks: results, report }, exitCode) {
     const checks = results.map(({ name, text, warning, error }) => {
       return { name, ok: error === undefined, text, warning, error: error && errorJson(error) };

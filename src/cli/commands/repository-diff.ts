@@ -37,10 +37,10 @@ export function registerRepositoryDiff(parent: Command): void {
       .argument("[streams...]", "", streamInRepository)
       .summary("show what changed between two snapshots or times")
       .description(
-        "Shows the streams that differ: how many messages were added and removed, and the changes of settings and consumers. If you name\n" +
-          "streams, it also lists the messages, keys or objects that differ.",
+        "Shows the number of added and removed messages, and the configuration and consumer changes, for each stream. If you\n" +
+          "specify streams, it also lists the messages, keys or objects that changed.",
       )
-      .addOption(flagOption("messages", "list the messages of a KV bucket or object store, not its keys or objects"))
+      .addOption(flagOption("messages", "for a KV bucket or object store, list messages instead of keys or objects"))
       .addOption(jsonLinesOption()),
   );
   command.addHelpText(
@@ -48,7 +48,7 @@ export function registerRepositoryDiff(parent: Command): void {
     `${examples(
       "diff 20261218T173651 latest -r /backups/nats",
       "diff 2026-12-18T03:00:00Z 2026-12-18T04:00:00Z KV_users",
-    )}\n+ added, - removed, M changed. The exit code is 0 also when there are differences.\n`,
+    )}\n+ added, - removed, M changed. The exit code is 0 even if there are differences.\n`,
   );
   command.action((a: string, b: string, names: readonly string[], flags: Flags) =>
     performCommand<Differences, DiffEvent>(command, {
@@ -134,7 +134,7 @@ const diffRenderer: Renderer<Differences, DiffEvent> = {
   },
   text: ({ streams, warnings, expired }) => {
     if (streams.length === 0)
-      printText(`Nothing differs${warnings.length + expired.length > 0 ? " as far as the backups show" : ""}.\n`);
+      printText(`No differences found${warnings.length + expired.length > 0 ? " in the available backups" : ""}.\n`);
     printWarnings(warnings);
   },
   json: ({ expired, ...differences }, exitCode) =>
@@ -144,7 +144,7 @@ const diffRenderer: Renderer<Differences, DiffEvent> = {
 
 function differenceLines({ stream, change, added, removed, config, consumers }: StreamDifference): string {
   const facts = [
-    ...(change === "replaced" ? ["another stream of this name, or set back"] : []),
+    ...(change === "replaced" ? ["recreated or rolled back"] : []),
     ...(added.count > 0 ? [`${countText(added.count, "message")} added`] : []),
     ...(removed.count > 0 ? [`${countText(removed.count, "message")} removed`] : []),
   ];

@@ -32,16 +32,16 @@ export function registerRepositoryFind(parent: Command): void {
   const command = parent
     .command("find")
     .argument("[streams...]", "", streamToSearch)
-    .summary("find messages, and the snapshots that have them")
+    .summary("search snapshots for messages")
     .description(
-      "Shows the messages that pass all filters, with the snapshots that have them. It searches the named streams, or all\n" +
-        "streams, in every snapshot. Use --snapshot or --at to search a single moment.",
+      "Shows the messages that match all filters, and the snapshots that contain them. By default it searches all\n" +
+        "streams in all snapshots. Use --snapshot or --at to search a single point in time.",
     )
     .addOption(flagOption("snapshot"))
     .addOption(flagOption("at", "search only the messages that existed at this time"))
     .addOption(flagOption("limit"))
     .addOption(progressOption())
-    .addOption(jsonOption("JSON lines"));
+    .addOption(jsonOption("print JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
     examples(
@@ -85,7 +85,7 @@ async function search(
     onRead: (label, done, total) => progress.update({ label, phase: "reading", done, total }),
     onDamaged: (id) => {
       searched.isDamaged = true;
-      printMessage(`${id.includes("/") ? id : `snapshot ${id}`} is damaged, and was not searched\n`);
+      printMessage(`${id.includes("/") ? id : `snapshot ${id}`} is damaged and was skipped\n`);
     },
   });
   for await (const found of messages) {
@@ -112,7 +112,7 @@ function foundRenderer(): Renderer<Searched, FoundMessage> {
 }
 
 function details({ message, snapshots: { count, first, last } }: FoundMessage): string {
-  if (count === 0) return `${messageDetails(message)}            in no snapshot: a follower has stored it\n`;
+  if (count === 0) return `${messageDetails(message)}            only in the continuous backup (not in a snapshot)\n`;
   // This prefix of the id is enough to identify a snapshot.
   const [from, to] = [first, last].map((id) => id.replace(/\..*/, ""));
   return `${messageDetails(message)}            in ${countText(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;
@@ -123,7 +123,7 @@ function streamToSearch(name: string, previous: readonly string[] | undefined): 
   // A stream may be named "today" or "2h".
   const isTime = timeIn(name) && (beginsWithDate(name) || !isStreamName(name));
   if (name === "latest" || /^\d{8}T\d{6}/.test(name) || isTime) {
-    throw new InvalidArgumentError(`"${name}" is a snapshot: pass it as ${shellCommand`--snapshot ${name}`}.`);
+    throw new InvalidArgumentError(`"${name}" is a snapshot, not a stream. Use ${shellCommand`--snapshot ${name}`}.`);
   }
   return streamInRepository(name, previous);
 }

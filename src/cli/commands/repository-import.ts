@@ -28,13 +28,13 @@ export function registerImport(parent: Command): void {
       ),
   )
     .addOption(flagOption("account"))
-    .addOption(dryRunOption("say what would be imported; change nothing"))
+    .addOption(dryRunOption("show what would be imported without changing anything"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
     .addHelpText(
       "after",
       `${examples("import ./orders-backup -r /backups/nats", "import /old-backups --account APP")}` +
-        "\nExit codes: 0 all imported, 3 some could not be read, 1 none could, 12 wrong password, 10 no repository.\n",
+        "\nExit codes: 0 all imported, 3 some backups could not be read, 1 no backup could be read, 12 wrong password, 10 no repository.\n",
     );
   command.action((directories: readonly string[], { dryRun = false, ...flags }: Flags) =>
     performCommand<readonly ImportedSet[], ImportedSet>(command, {
@@ -71,7 +71,7 @@ function printImported({ path, status, snapshot, streams, addedBytes, failures }
   const what = {
     imported: `${formatBytes(addedBytes)} added`,
     planned: "would be imported",
-    there: "is there already",
+    there: "already imported",
   };
   if (status !== "failed")
     printText(`${path}: snapshot ${snapshot}, ${countText(streams.length, "stream")}, ${what[status]}\n`);

@@ -8,6 +8,7 @@ import type { Store } from "../../repository/store/store.ts";
 import { isConfigured } from "../options/configured-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import {
+  additionalPassword,
   addRepositoryOptions,
   examples,
   newPassword,
@@ -29,25 +30,25 @@ export function registerInit(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("init")
-      .summary("make a repository for incremental, encrypted backups")
+      .summary("create a repository for incremental, encrypted backups")
       .description(
-        "Creates a repository in an empty location. Its backups can be read only with the password or with the secret key of a\n" +
-          "recipient. If both are lost, so are the backups.",
+        "Creates a repository in an empty location. Backups can be decrypted only with the password or a recipient's secret\n" +
+          "key. If you lose them, the backups cannot be recovered.",
       ),
   )
     .addOption(flagOption("recipient"))
     .addOption(flagOption("noEncryption"))
     .addOption(flagOption("ifMissing"))
-    .addOption(dryRunOption("say whether a repository can be made there; change nothing"))
+    .addOption(dryRunOption("check that a repository can be created, without creating it"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n  relight init /backups/nats\n  relight init -r /backups/nats --recipient age1...\n",
     );
   // The option is set while the line is parsed, so that no repository from the agent's file takes its place.
-  command.argument("[place]", "", (place) => {
+  command.argument("[location]", "", (place) => {
     if ((command.getOptionValue("repository") ?? place) !== place)
-      throw new InvalidArgumentError("-r names another place.");
+      throw new InvalidArgumentError("-r specifies a different location.");
     command.setOptionValueWithSource("repository", place, "cli");
   });
   command.action((_place: unknown, flags: InitFlags) =>
@@ -60,9 +61,14 @@ export function registerInit(parent: Command): void {
       },
       renderer: {
         text: ({ address, id, wasThere }) => {
-          if (wasThere) printText(`Repository ${address} is there already\n`);
-          else if (id === null) printText(`Would make repository ${address}\n`);
-          else printText(suggest(hintWith`Made repository ${address}\nBack up with: ${suggested`relight backup`}\n`));
+          if (wasThere) printText(`Repository ${address} already exists\n`);
+          else if (id === null) printText(`Would create repository ${address}\n`);
+          else
+            printText(
+              suggest(
+                hintWith`Created repository ${address}\nTo create the first backup, run: ${suggested`relight backup`}\n`,
+              ),
+            );
         },
         json: ({ address, id }, exitCode) =>
           printSummary("init", exitCode, { dry_run: flags.dryRun ?? false, repository: address, id }),
@@ -87,13 +93,13 @@ async function init(command: Command, flags: InitFlags, store: Store): Promise<I
   if (flags.dryRun) return { address, id: null, wasThere: false };
   if (flags.encryption) {
     const secret = flags.recipient?.length || isConfigured(command, "identity") ? "secret key" : "password";
-    printWarning(`if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`);
+    printWarning(`backups cannot be recovered without the ${secret}. Keep a copy in a safe, separate location.\n`);
   }
   const holder = flags.encryption ? await holderOf(command, flags) : undefined;
   const { config } = await Repository.init(store, holder, () => {
     printMessage(
-      "note: this store has no conditional writes. Relight works without them, but the agents of earlier releases do\n" +
-        "not: two of those could work at once.\n",
+      "note: this storage does not support conditional writes. This release does not need them, but agents of earlier\n" +
+        "releases do: two such agents could become active at the same time.\n",
     );
   });
   return { address, id: config.id, wasThere: false };
@@ -126,12 +132,12 @@ interface KeyFlags extends RepositoryFlags, DryRunFlags {
 }
 
 export function registerKey(parent: Command): void {
-  const key = parent.command("key").description("manage the keys that open a repository");
+  const key = parent.command("key").description("manage repository keys (passwords and age keys)");
   const add = addRepositoryOptions(key.command("add").summary("add a password or an age key to the repository"))
     .addOption(flagOption("newPasswordFile"))
-    .addOption(flagOption("recipient", "public age key whose owner can open the repository"))
+    .addOption(flagOption("recipient", "add this age public key instead of a password"))
     .addOption(flagOption("writeOnly"))
-    .addOption(dryRunOption("check the new key; add nothing"))
+    .addOption(dryRunOption("validate the new key without adding it"))
     .addOption(jsonOption());
   add.addHelpText(
     "after",
@@ -143,7 +149,7 @@ export function registerKey(parent: Command): void {
         const { keyRing } = await openWhole(flags);
         const holder = flags.recipient?.length
           ? { recipients: flags.recipient }
-          : await newPassword({ passwordFile: flags.newPasswordFile });
+          : await additionalPassword(flags, flags.newPasswordFile);
         const { encrypterFor } = await import("../../repository/packs/keys.ts");
         await encrypterFor(holder);
         return dryRun ? null : await keyRing.add(holder, { messages: !flags.writeOnly });
@@ -155,7 +161,7 @@ export function registerKey(parent: Command): void {
     }),
   );
 
-  const list = addRepositoryOptions(key.command("list").summary("list the keys")).addOption(jsonOption());
+  const list = addRepositoryOptions(key.command("list").summary("list the repository's keys")).addOption(jsonOption());
   list.addHelpText("after", examples("key list -r /backups/nats"));
   list.action((flags: KeyFlags) =>
     performCommand(list, {
@@ -166,9 +172,9 @@ export function registerKey(parent: Command): void {
       renderer: {
         text: (keys) => {
           const rows = keys.map(({ id, opens, added }) => [id, opens, added.slice(0, 19)]);
-          printText(renderTable(["Key", "Opens with", "Added (UTC)"], rows));
+          printText(renderTable(["Key", "Type", "Added (UTC)"], rows));
           for (const { id } of keys.filter(({ withdrawn }) => withdrawn)) {
-            printText(`${id} was removed, but the store keeps it. It still reads backups.\n`);
+            printText(`Key ${id} was removed, but the storage has not deleted it. It can still decrypt backups.\n`);
           }
         },
         json: (keys, exitCode) => printSummary("key list", exitCode, { keys }),
@@ -177,9 +183,9 @@ export function registerKey(parent: Command): void {
   );
 
   const remove = addRepositoryOptions(
-    key.command("remove <id>").summary("remove a key; earlier copies of it still work"),
+    key.command("remove <id>").summary("remove a key (existing copies of the key file still work)"),
   )
-    .addOption(dryRunOption("say whether the key can be removed; change nothing"))
+    .addOption(dryRunOption("check that the key can be removed, without removing it"))
     .addOption(jsonOption());
   remove.addHelpText("after", examples("key remove 1a2b3c4d -r /backups/nats"));
   remove.action((id: string, { dryRun = false, ...flags }: KeyFlags) =>
@@ -193,7 +199,10 @@ export function registerKey(parent: Command): void {
         json: (oldVersions, exitCode) =>
           printSummary("key remove", exitCode, { dry_run: dryRun, id, old_versions: oldVersionsJson(oldVersions) }),
         remarks: (oldVersions) =>
-          warnOfOldVersions(oldVersions, "It opens all backups, also new ones until you rotate the keys."),
+          warnOfOldVersions(
+            oldVersions,
+            "The removed key can decrypt all backups, including new backups, until you rotate the keys.",
+          ),
       },
     }),
   );

@@ -26,14 +26,16 @@ export function registerKeyRotate(parent: Command): void {
       .command("rotate")
       .summary("encrypt all future backups with new keys")
       .description(
-        "Creates new keys for all future backups. Older backups do not change, so anybody who copied the old keys can\n" +
-          "still read them. To re-encrypt them, use `relight copy` to another repository, and delete this one.",
+        "Creates new keys for all future backups. Existing backups are not re-encrypted, so anyone with the old keys can\n" +
+          "still read them. To re-encrypt them, run `relight copy` to a new repository and delete the old one.",
       ),
   )
-    .addOption(flagOption("newPasswordFile", "file with the new password (default: keep the current one)"))
-    .addOption(flagOption("recipient", "public age key whose owner can open the repository from now on"))
+    .addOption(
+      flagOption("newPasswordFile", "read the new password from this file (default: keep the current password)"),
+    )
+    .addOption(flagOption("recipient", "encrypt the new keys to this age public key instead of a password"))
     .addOption(flagOption("removeOthers"))
-    .addOption(dryRunOption("say which keys would be removed; change nothing"))
+    .addOption(dryRunOption("show which keys would be removed without changing anything"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -53,7 +55,7 @@ export function registerKeyRotate(parent: Command): void {
         text: ({ id, removed }) => {
           const lost = removed.length > 0 ? `${dryRun ? "Would remove" : "Removed"} ${removed.join(", ")}. ` : "";
           printText(
-            `${lost}${id === null ? "New keys would be made.\n" : `New keys are in use. The only key is ${id}.\n`}`,
+            `${lost}${id === null ? "Would create new keys.\n" : `Rotated the keys. The only active key is ${id}.\n`}`,
           );
         },
         json: ({ oldVersions, ...rotation }, exitCode) =>
@@ -62,7 +64,8 @@ export function registerKeyRotate(parent: Command): void {
             ...rotation,
             old_versions: oldVersionsJson(oldVersions),
           }),
-        remarks: ({ oldVersions }) => warnOfOldVersions(oldVersions, "It opens the backups from before this rotation."),
+        remarks: ({ oldVersions }) =>
+          warnOfOldVersions(oldVersions, "The old key can still decrypt backups made before this rotation."),
       },
     }),
   );

@@ -27,12 +27,12 @@ export function registerRepositoryList(parent: Command): void {
   const command = addSnapshotArguments(parent.command("ls"))
     .summary("list the messages, keys or objects in a backup")
     .description(
-      "Lists the messages that streams had at a snapshot or at any moment, the keys of a KV bucket with their revisions, or the\n" +
-        "objects of an object store. If you name no stream, it lists the streams.",
+      "Lists the messages, KV keys (with revisions) or objects in a snapshot or at a point in time. Without a stream\n" +
+        "argument, it lists the streams.",
     )
     .addOption(flagOption("messages"))
-    .addOption(flagOption("limit", "stop after this many messages of each stream"))
-    .addOption(jsonOption("JSON lines"));
+    .addOption(flagOption("limit", "stop after this many messages per stream"))
+    .addOption(jsonOption("print JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
     examples(
@@ -69,8 +69,8 @@ export function registerRepositoryExport(parent: Command): void {
   const command = addSnapshotArguments(parent.command("export"))
     .summary("write messages to stdout as JSON lines")
     .description(
-      "Writes every message that passes the filters as a line of JSON: stream, seq, time, subject, headers, data (text) or\n" +
-        "data_base64. If you name no stream, it exports all streams.",
+      "Writes every message that matches the filters as a line of JSON: stream, seq, time, subject, headers, data (text) or\n" +
+        "data_base64. Without a stream argument, it exports all streams.",
     )
     .addOption(flagOption("base64"))
     .addOption(jsonOption("has no effect: the output is always JSON lines"));
@@ -92,12 +92,12 @@ export function registerRepositoryCat(parent: Command): void {
       .argument("<message>")
       .summary("write one payload, value or object to stdout")
       .description(
-        "Writes the payload of the message with this sequence to stdout, and nothing else. For a KV bucket, you can also name a key\n" +
-          "or an object to get its content at that moment.",
+        "Writes the raw payload of the message with this sequence number to stdout. For a KV bucket or object store, you can\n" +
+          "specify a key or object name instead.",
       )
       .addOption(flagOption("at"))
       .addOption(flagOption("isKey"))
-      .addOption(jsonOption("the whole message as one JSON document")),
+      .addOption(jsonOption("print the whole message as JSON")),
   );
   command.addHelpText(
     "after",

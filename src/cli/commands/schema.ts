@@ -8,17 +8,19 @@ import { printText } from "../output/print-text.ts";
 export function registerSchema(program: Command): void {
   program
     .command("schema")
-    .summary("print the JSON Schema of an output")
-    .description("Prints the JSON Schema of an output or of the agent's configuration. Without a name, lists them.")
-    .argument("[name]", "such as status.json")
+    .summary("print a JSON Schema")
+    .description(
+      "Prints the JSON Schema of a command's --json output or of the configuration file. Without a name, lists the schemas.",
+    )
+    .argument("[name]", "schema name, e.g. status.json")
     .addHelpText("after", "\nExamples:\n  relight schema\n  relight schema agent.json > agent.schema.json\n")
     .action((wanted: string | undefined) => {
       const names = listOwnFiles("schemas");
       if (wanted === undefined) return printText(`${names.join("\n")}\n`);
       const name = names.find((one) => [wanted, `${wanted}.json`].includes(one) || wanted === `schemas/${one}`);
       if (name === undefined) {
-        throw new RelightError("USAGE", `there is no schema "${wanted}"`, {
-          hint: hintWith`List them with: ${suggested`relight schema`}`,
+        throw new RelightError("USAGE", `unknown schema "${wanted}"`, {
+          hint: hintWith`List the schemas: ${suggested`relight schema`}`,
         });
       }
       process.stdout.write(readOwnFile(`schemas/${name}`));

@@ -31,8 +31,8 @@ export function registerStreamList(parent: Command): void {
   const command = parent
     .command("ls")
     .aliases(["list", "l"])
-    .summary("list the streams of the account")
-    .description("Lists the streams of the account. Exit code 3: some of them do not answer.")
+    .summary("list the account's streams")
+    .description("Lists the account's streams. Exits with code 3 if a stream is not responding.")
     .addOption(jsonOption())
     .addOption(flagOption("names"))
     .addHelpText(
@@ -77,7 +77,7 @@ async function printStreams({ streams, missing, offline }: StreamList, { api }: 
     formatBytes(state.bytes),
     groupDigits(state.last_seq),
   ]);
-  for (const name of missing) rows.push([name, "", "", "", "", "", "", "does not answer"]);
+  for (const name of missing) rows.push([name, "", "", "", "", "", "", "not responding"]);
   await writeStdout(renderTable(missing.length > 0 ? [...columns, "State"] : columns, rows));
   for (const reason of new Set(Object.values(offline))) {
     const unavailable = missing.filter((name) => offline[name] === reason);

@@ -67,7 +67,7 @@ export async function candidatesFor(
     }
     case "snapshots":
       // The ids are in the repository, which may be far away.
-      return startingWith(place, [["latest", "the last backup of each stream"]]);
+      return startingWith(place, [["latest", "the latest backup of each stream"]]);
     case "contexts":
       return startingWith(place, contextNames(process.env).map(plain));
     case "streams":

@@ -19,7 +19,7 @@ function answer(line: string): string | undefined {
     return undefined;
   } catch (error) {
     assert.ok(error instanceof CommanderError);
-    return correctCommand(args, error)?.hint.replace(/^Type: /, "");
+    return correctCommand(args, error)?.hint.replace(/^Run: /, "");
   }
 }
 
@@ -51,6 +51,9 @@ describe("a command line with a habit from another tool", () => {
     "verify ./x": "relight archive verify ./x",
     "cluster peer-remove n3 --backups ./a ./b": "relight server raft peer-remove n3 --backups ./a ./b",
     "stream backup ./x ORDERS": "relight stream backup ORDERS ./x",
+    "check --read-data -r /r": "relight verify --read-data -r /r",
+    "check -r /r --read-data-subset=5%": "relight verify -r /r --read-data-subset=5%",
+    "key passwd --new-password-file new": "relight key add --new-password-file new",
     // Names of streams where a snapshot comes first.
     "restore ORDERS INVOICES --replicas 1": "relight restore latest ORDERS INVOICES --replicas 1",
     "cat ORDERS 5": "relight cat latest ORDERS 5",

@@ -4,7 +4,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { commandPath, subcommand } from "../command-path.ts";
 import { isSnapshotName } from "../options/moments.ts";
-import { commandHabits, flagHabits, natsCommands } from "./habits.ts";
+import { commandHabits, flagHabits, movedFlags, natsCommands } from "./habits.ts";
 
 /** The parts of a command line. */
 interface ParsedLine {
@@ -25,7 +25,7 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
   if (error.message.startsWith("error: option ") && error.code === "commander.invalidArgument") return undefined;
   const program = buildProgram();
   const typed = parseLine(program, args);
-  const { words, why } = correctWords(program, typed.words);
+  const { words, why } = correctByFlag(typed) ?? correctWords(program, typed.words);
   const { command, rest } = findCommand(program, words);
   const ofNats = words[0] === "nats";
   // Whoever names a repository does not mean a command for directories.
@@ -44,7 +44,7 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
   const corrected = [shellCommand`${{ typed: words }}`, ...placeholders, shellCommand`${{ typed: flags }}`]
     .filter(Boolean)
     .join(" ");
-  const hint = `Type: ${ofNats ? "" : "relight "}${corrected}`;
+  const hint = `Run: ${ofNats ? "" : "relight "}${corrected}`;
   return new RelightError("USAGE", why ?? first, { cause: error, hint });
 }
 
@@ -84,6 +84,15 @@ function parseLine(program: Command, args: readonly string[]): ParsedLine {
     flags.push(flag);
   }
   return { words, flags, rest: [] };
+}
+
+/** The command that has a flag which was typed on another one. */
+function correctByFlag({ words, flags }: ParsedLine): { words: readonly string[]; why: string } | undefined {
+  const names = flags.map(([flag = ""]) => flag.split("=")[0]);
+  const row = movedFlags.find(
+    ([command, moved]) => words.join(" ") === command && moved.split("|").some((name) => names.includes(name)),
+  );
+  return row && { words: [row[2]], why: row[3] };
 }
 
 function correctWords(

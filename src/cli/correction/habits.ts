@@ -36,6 +36,21 @@ export const commandHabits: readonly (readonly [typed: string, meant: string, wh
   ["verify|validate|check|snapshots", "archive verify"],
   ["convert|edit|lookup|extract", "archive convert|edit|lookup|extract"],
   ["doctor|plan|apply|watch", "cluster doctor|plan|apply|watch"],
+  [
+    "key passwd",
+    "key add",
+    "to change the password, add a key with the new password, then remove the old key with `relight key remove`",
+  ],
+];
+
+/** Flags that restic has on one command, and Relight on another. */
+export const movedFlags: readonly (readonly [typed: string, flags: string, meant: string, why: string])[] = [
+  [
+    "check",
+    "--read-data|--read-data-subset|--subset",
+    "verify",
+    "`check` tests connections and permissions; `verify` checks the stored data",
+  ],
 ];
 
 /** Commands that only the `nats` CLI has. */

@@ -27,16 +27,22 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   const streams = streamArguments(command);
   const [only, second] = accounts;
   if (only && !second && !streams.some((name) => accountIn(name) !== undefined)) return only;
-  if (streams.length === 0) throw undecided("the configuration has several accounts", accounts);
+  if (streams.length === 0) throw undecided("the configuration file lists several accounts", accounts);
   if (!hasOption(command, "repository")) return await whoHas(command, accounts, streams[0] as string);
 
   const [owner, ...others] = await ownersOf(command, streams);
   if (others.length > 0) {
     const names = [owner, ...others].map((one) => shellCommand`${`${one}/${streams[0]?.split("/").at(-1)}`}`);
-    throw new RelightError("USAGE", `several accounts have such streams: ${nameList([owner as string, ...others])}`, {
-      hint:
-        streams.length === 1 ? `Name one of them: ${names.join(" or ")}` : "Name the streams of one account at a time.",
-    });
+    throw new RelightError(
+      "USAGE",
+      `matching streams exist in several accounts: ${nameList([owner as string, ...others])}`,
+      {
+        hint:
+          streams.length === 1
+            ? `Specify the account: ${names.join(" or ")}`
+            : "Specify streams from one account at a time.",
+      },
+    );
   }
   const asked = await Promise.all(accounts.map((account) => ask(command, account)));
   const found = asked.find(({ name }) => name === owner || (name === "" && !second));
@@ -44,9 +50,13 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   const failure = asked.find(({ error }) => error)?.error;
   if (failure) throw failure;
   const reached = nameList(asked.map(({ name }) => name ?? ""));
-  throw new RelightError("USAGE", `the configuration connects to account ${reached}, and not to ${owner}`, {
-    hint: `Name the connection that the streams are to be restored through, with ${Flag.context} or with ${Flag.server} and its credentials.`,
-  });
+  throw new RelightError(
+    "USAGE",
+    `the configuration file has credentials for account ${reached}, but not for ${owner}`,
+    {
+      hint: `Specify the target connection with ${Flag.context}, or with ${Flag.server} and credentials.`,
+    },
+  );
 }
 
 /** The repository decides, because a stream that was deleted may still have a namesake in another account. */
@@ -69,12 +79,12 @@ async function whoHas(
   const unknown = asked.find(({ error }) => error);
   if (unknown?.error) {
     throw undecided(
-      `${unknown.account.label} may have a stream ${stream}, but cannot be asked: ${unknown.error.message}`,
+      `cannot check whether stream ${stream} exists in ${unknown.account.label}: ${unknown.error.message}`,
       accounts,
     );
   }
   const owners = asked.filter(({ hasStream }) => hasStream).map(({ account }) => account);
-  if (owners.length > 1) throw undecided(`several accounts have a stream ${stream}`, owners);
+  if (owners.length > 1) throw undecided(`stream ${stream} exists in several accounts`, owners);
   // If none has it, the command says so in its own words.
   return (owners[0] ?? accounts[0]) as AccountSettings;
 }
@@ -98,5 +108,5 @@ function undecided(reason: string, accounts: readonly AccountSettings[]): Religh
   const choices = accounts.map(({ connection: { context, creds } }) => {
     return shellCommand`${{ typed: optionWords(context ? { context } : { creds }) }}`;
   });
-  return new RelightError("USAGE", reason, { hint: `Choose one by adding ${choices.join(" or ")}` });
+  return new RelightError("USAGE", reason, { hint: `Select an account with ${choices.join(" or ")}` });
 }

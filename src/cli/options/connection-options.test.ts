@@ -99,7 +99,7 @@ describe("an option that is a duration", () => {
     for (const text of ["5", "soon", "-5s"]) {
       assert.throws(
         () => parse(`--wait=${text}`),
-        (error) => error instanceof CommanderError && /--wait.*must be a duration/.test(error.message),
+        (error) => error instanceof CommanderError && /--wait.*Expected a duration/.test(error.message),
       );
     }
   });

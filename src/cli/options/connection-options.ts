@@ -95,7 +95,7 @@ export function accountFlags(command: Command): FurtherAccountFlags {
   return { accountContext, accountCreds };
 }
 
-const systemHeading = "System account (to ask the servers themselves):";
+const systemHeading = "System account (for server-level requests):";
 
 /** Adds the flags of the system account's credential. */
 export const addSystemOptions = (command: Command): Command =>

@@ -70,10 +70,13 @@ export const isEmpty = (fields: object): boolean => Object.values(fields).every(
 /** Throws USAGE for a selection that no message can pass. */
 export function refuseEmptyRange({ firstSequence = 1, lastSequence, after, before }: MessageSelection): void {
   if (lastSequence !== undefined && firstSequence > lastSequence) {
-    throw new RelightError("USAGE", `the first sequence, ${firstSequence}, is after the last one, ${lastSequence}`);
+    throw new RelightError(
+      "USAGE",
+      `the first sequence (${firstSequence}) is greater than the last sequence (${lastSequence})`,
+    );
   }
   if (after !== undefined && before !== undefined && after >= before) {
-    throw new RelightError("USAGE", `the time of ${Flag.after} is not before that of ${Flag.before}`);
+    throw new RelightError("USAGE", `${Flag.after} must be earlier than ${Flag.before}`);
   }
 }
 

@@ -16,6 +16,10 @@ export function flagOption(key: FlagKey, help?: string): Option {
   if (type) option.argParser(parse);
   if (choices) option.choices(choices);
   if (flag.default !== undefined) option.default(parse(flag.default), type && flag.default);
+  if (flag.releasedName) {
+    const attribute = new Option(flag.releasedName).attributeName();
+    option.attributeName = () => attribute;
+  }
   declarations.set(option, flag);
   return option.hideHelp(isHidden === true);
 }
@@ -46,7 +50,8 @@ export class OtherSpelling extends Option {
 /** Adds the other spellings of a command's flags, except those that mean something else there. */
 export function acceptOtherSpellings(command: Command, except: readonly string[] = []): void {
   for (const option of [...command.options]) {
-    for (const name of declarations.get(option)?.otherNames ?? []) {
+    const { otherNames = [], releasedName } = declarations.get(option) ?? {};
+    for (const name of releasedName ? [...otherNames, releasedName] : otherNames) {
       if (!except.includes(name) && !command.options.some(({ long }) => long === name))
         command.addOption(new OtherSpelling(name, option));
     }

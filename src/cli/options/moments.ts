@@ -16,7 +16,7 @@ export function forgetMoments(): void {
 
 function typedMoment(text: string): Moment {
   const moment = typedMoments.get(text) ?? readMoment(text);
-  if (!moment) throw new InvalidArgumentError(`"${text}" is not a time such as ${momentExamples}.`);
+  if (!moment) throw new InvalidArgumentError(`"${text}" is not a valid time. Examples: ${momentExamples}.`);
   typedMoments.set(text, moment);
   return moment;
 }
@@ -33,7 +33,7 @@ export function snapshotName(name: string): string {
   if (name.endsWith("d") && readMoment(name)) lookalikes.add(name);
   if (isSnapshotName(name)) return name;
   throw new InvalidArgumentError(
-    `"${name}" is not a snapshot. Use "latest", an id of relight snapshots, or a time such as ${momentExamples}.`,
+    `"${name}" is not a snapshot. Use "latest", an ID from relight snapshots, or a time such as ${momentExamples}.`,
   );
 }
 
@@ -51,7 +51,7 @@ export function fixedTime(word: string): string {
  */
 export function keepMoment(word: string, earlier: string | undefined, by?: "another shard"): string | undefined {
   if (!typedMoments.get(word)?.isRelative) return undefined;
-  const doubt = "That is what it meant in the run that was interrupted. For another time, give its date.";
+  const doubt = "This is the time that the interrupted run used. To use a different time, specify a full timestamp.";
   if (earlier) typedMoments.set(word, { ...requireMoment(earlier), isRelative: true, ...(!by && { doubt }) });
   return fixedTime(word);
 }
@@ -62,6 +62,6 @@ export function printMoments(): void {
     printMessage(`"${text}" is ${momentText(time)}.${doubt ? ` ${doubt}` : ""}\n`);
   }
   for (const text of lookalikes) {
-    printMessage(`"${text}" is taken as a part of a snapshot's id. For the time, write "${text} ago".\n`);
+    printMessage(`"${text}" was interpreted as a partial snapshot ID. For a relative time, use "${text} ago".\n`);
   }
 }

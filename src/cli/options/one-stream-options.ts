@@ -37,10 +37,10 @@ export async function refuseAgentFile(command: Command): Promise<void> {
   const decoded = bytes && decodeText(bytes);
   // No line of JSON begins with a key without quotes.
   if (decoded?.kind !== "text" || !/^repository\s*:/im.test(decoded.text)) return;
-  const text = `${path} is the agent's file, but in this command ${Flag.streamConfig} takes a stream's configuration`;
+  const text = `${path} is a Relight configuration file, but ${Flag.streamConfig} expects a stream configuration in this command`;
   throw new RelightError("USAGE", text, {
     context: { path },
-    hint: `Run the command again with ${Flag.agentConfig} ${shellCommand`${path}`} in place of ${Flag.streamConfig}.`,
+    hint: `Run the command again with ${Flag.agentConfig} ${shellCommand`${path}`} instead of ${Flag.streamConfig}.`,
   });
 }
 
@@ -60,8 +60,8 @@ async function readConfig(path: string): Promise<StreamConfig> {
   const isAlone = typeof document?.name === "string";
   const config = isAlone ? (document as StreamConfig) : document?.config;
   if (typeof config?.name !== "string") {
-    throw new RelightError("USAGE", `${Flag.streamConfig} ${path} has no stream configuration with a name`, {
-      hint: `relight stream info STREAM --json prints one, under config. For the agent's file, use ${Flag.agentConfig}.`,
+    throw new RelightError("USAGE", `${path} is not a stream configuration: the "name" field is missing`, {
+      hint: `Use the output of relight stream info STREAM --json. For a Relight configuration file, use ${Flag.agentConfig}.`,
     });
   }
   const prefix = isAlone ? "" : "config.";

@@ -24,7 +24,7 @@ export interface BackupSourceFlags extends RepositoryFlags {
 /** Adds `-r`, and the options that open a repository. */
 export function addRepositorySource(command: Command): Command {
   const option = addRepositoryOptions(command).options.find(({ long }) => long === Flag.repository);
-  if (option) option.description = `use the last backups in this repository: ${addressForms}`;
+  if (option) option.description = `restore from the latest backups in this repository: ${addressForms}`;
   return command;
 }
 
@@ -42,8 +42,8 @@ export async function openBackupSources(
   const { backups = [], repository: named } = flags;
   const [address, second] = new Set([...(named === undefined ? [] : [named]), ...backups.filter(isRepository)]);
   if (second !== undefined) {
-    throw new RelightError("USAGE", `only one repository can be used: ${address} or ${second}`, {
-      hint: `Write the other one into a directory with relight export-dir, and pass that with ${Flag.backups}.`,
+    throw new RelightError("USAGE", `only one repository can be specified: ${address} or ${second}`, {
+      hint: `Export the second repository with relight export-dir, and pass the directory to ${Flag.backups}.`,
     });
   }
   const directories = backups.filter((path) => path !== address);
@@ -102,7 +102,7 @@ export function addRecoveryOptions(command: Command): Command {
       "ifExistsInCluster",
       "explain",
     ])
-      .addOption(flagOption("cluster", "restore lost streams in this cluster, for example after a region is lost"))
+      .addOption(flagOption("cluster", "restore lost streams in this cluster, e.g. after losing a region"))
       .addOption(flagOption("dropPlacement", "restore lost streams without their placement tags and cluster")),
   );
 }

@@ -1,12 +1,8 @@
-import { once } from "node:events";
-import { stat } from "node:fs/promises";
-import type { Readable } from "node:stream";
-import { text as textOf } from "node:stream/consumers";
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { shellCommand, suggested } from "../../hints/shell-command.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
@@ -16,14 +12,19 @@ import type { Repository } from "../../repository/repository.ts";
 import { localAfterAll, seemsRemote } from "../../repository/store/other-spellings.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { addressForms, isStoreUrl, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
-import { readSecretText } from "../../system/files/read-limited.ts";
-import { isNotFound, startShell } from "../../system/start-shell.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage, warnOnce } from "../output/print-text.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionHeading } from "./connection-options.ts";
 import { addFlags, flagOption } from "./flag-option.ts";
+import {
+  hasPasswordInEnvironment,
+  passwordVariable,
+  readIdentities,
+  readPassword,
+  trimPassword,
+} from "./read-password.ts";
 import { type SiteChoiceFlags, siteOption } from "./site-choice.ts";
 import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
 import { typedOptions } from "./typed-options.ts";
@@ -69,8 +70,8 @@ export const examples = (...lines: readonly string[]): string =>
 /** Throws USAGE if no repository is given. */
 export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
   if (repository) return repository;
-  throw new RelightError("USAGE", "no repository is named", {
-    hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To begin: ${suggested`relight setup`}`,
+  throw new RelightError("USAGE", "no repository specified", {
+    hint: hintWith`Pass -r <location>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To get started, run: ${suggested`relight setup`}`,
   });
 }
 
@@ -96,7 +97,7 @@ interface PasswordSource {
   readonly question: string;
 }
 
-const ownPassword: PasswordSource = { variable: "RELIGHT_PASSWORD", question: "Password of the repository: " };
+const ownPassword: PasswordSource = { variable: passwordVariable, question: "Enter repository password: " };
 
 export interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly source?: PasswordSource;
@@ -118,8 +119,10 @@ export async function openWhole(
   const { encryption } = await Repository.readConfig(store);
   if (encryption === "none") {
     if (isForBackups && (namesKey(flags) || flags.hasConfiguredKey)) throw notEncrypted(store);
-    if (namesKey(flags) || process.env[source.variable])
-      warnOnce(`${store.address} is not encrypted, although a key is given: whoever reads it sees the messages`);
+    if (namesKey(flags) || hasPasswordInEnvironment(source.variable))
+      warnOnce(
+        `a password or key was specified, but ${store.address} is not encrypted; anyone with access to it can read the messages`,
+      );
     return await Repository.open(store, {});
   }
   if (isOptional) return await Repository.open(store, (await givenUnlock(flags, source.variable)) ?? {});
@@ -140,7 +143,7 @@ const passwordTries = 3;
 function explainPasswordFlag(): void {
   if (!typedOptions().some(({ option }) => option.long === Flag.password)) return;
   printMessage(
-    `${Flag.password} is the password of the NATS user. The repository has its own: see ${Flag.passwordFile}.\n`,
+    `${Flag.password} is the NATS user's password. For the repository password, use ${Flag.passwordFile}.\n`,
   );
 }
 
@@ -156,15 +159,15 @@ async function unlockOf(
     if (attempt === 1) explainPasswordFlag();
     return { password: await askSecret(question, variable), isTyped: true };
   }
-  throw new RelightError("WRONG_KEY", `${store.address} opens only with an age key`, {
-    hint: `Name the file that has the secret key: ${Flag.identity} <file>`,
+  throw new RelightError("WRONG_KEY", `${store.address} requires an age key`, {
+    hint: `Specify the identity file with ${Flag.identity} <file>`,
   });
 }
 
 /** The key that flags or the environment give. Undefined if somebody would have to type it. */
 export async function givenUnlock(flags: RepositoryFlags, variable?: string): Promise<Unlock | undefined> {
   if (flags.identity?.length) return { identities: (await Promise.all(flags.identity.map(readIdentities))).flat() };
-  const password = await givenPassword(flags, variable);
+  const password = await readPassword(flags, variable);
   return password === undefined ? undefined : { password };
 }
 
@@ -175,15 +178,39 @@ async function takesPassword(store: Store): Promise<boolean> {
 
 /** Returns the password for a new key. If none is given, it prompts twice. Throws USAGE, WRONG_KEY. */
 export async function newPassword(flags: RepositoryFlags): Promise<KeyHolder> {
-  const given = await givenPassword(flags);
-  if (given?.trim() === "") throw new RelightError("USAGE", "the password is empty");
-  if (/[\p{C}\ufffd]/u.test(given?.trim() ?? ""))
-    warnOnce("the password has several lines, or characters that nobody can type. Keep a copy of its file");
-  if (given !== undefined) return { password: given };
+  const password = await readPassword(flags);
+  return password === undefined ? await askNewPassword() : checkNewPassword(password);
+}
+
+/**
+ * Returns the password for an additional key. The variables that open the repository are not the new password, with one
+ * exception: scripts can pass it in RELIGHT_PASSWORD. Throws USAGE.
+ */
+export async function additionalPassword(flags: RepositoryFlags, newPasswordFile?: string): Promise<KeyHolder> {
+  if (newPasswordFile) return await newPassword({ passwordFile: newPasswordFile });
+  const inVariable = process.env[passwordVariable];
+  const isOpenedByFlag = namesKey(flags);
+  const shouldPrompt = inVariable === undefined || (process.stdin.isTTY && !isOpenedByFlag);
+  if (shouldPrompt) return await askNewPassword(`Specify the new password with ${Flag.newPasswordFile}.`);
+  if (!isOpenedByFlag) {
+    warnOnce(`the new key uses the password in ${passwordVariable}. To set another, pass ${Flag.newPasswordFile}.`);
+  }
+  return checkNewPassword(trimPassword(inVariable));
+}
+
+function checkNewPassword(password: string): KeyHolder {
+  if (password.trim() === "") throw new RelightError("USAGE", "the password is empty");
+  if (/[\p{C}\ufffd]/u.test(password.trim()))
+    warnOnce("the password contains line breaks or unprintable characters. Keep a copy of the password file.");
+  return { password };
+}
+
+/** `hint`: what to do without a terminal. */
+async function askNewPassword(hint?: string): Promise<KeyHolder> {
   explainPasswordFlag();
-  const password = await askSecret("New password: ");
-  if (password !== (await askSecret("Repeat the password: ")))
-    throw new RelightError("USAGE", "the two passwords differ");
+  const password = await askSecret("Enter new password: ", passwordVariable, hint);
+  if (password !== (await askSecret("Confirm new password: ")))
+    throw new RelightError("USAGE", "the passwords do not match");
   return { password };
 }
 
@@ -193,48 +220,4 @@ export async function sameHolder(flags: RepositoryFlags): Promise<KeyHolder> {
   const { identityToRecipient } = await import("age-encryption");
   const identities = (await Promise.all(flags.identity.map(readIdentities))).flat();
   return { recipients: await Promise.all(identities.map(identityToRecipient)) };
-}
-
-/** The password that a flag or the environment gives. */
-async function givenPassword(
-  { passwordFile, passwordCommand }: RepositoryFlags,
-  variable = ownPassword.variable,
-): Promise<string | undefined> {
-  const password = passwordFile
-    ? await readText(passwordFile)
-    : passwordCommand
-      ? await outputOf(passwordCommand)
-      : process.env[variable];
-  if (password === undefined) return undefined;
-  // Editors and commands add a line ending, which is not part of the password.
-  const text = password.replace(/\r?\n$/, "");
-  if (text !== "") return text;
-  throw new RelightError("USAGE", `the password${passwordFile ? ` in ${passwordFile}` : ""} is empty`);
-}
-
-/** The error shows neither the command nor what it printed, because each may hold the password. */
-async function outputOf(command: string): Promise<string> {
-  const child = startShell(command, { stdio: ["ignore", "pipe", "ignore"] });
-  const ended = once(child, "close").catch(({ code }: NodeJS.ErrnoException) => [code, null]);
-  const [output, [code, signal]] = await Promise.all([textOf(child.stdout as Readable), ended]);
-  if (code === 0) return output;
-  const how = isNotFound(code) ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`;
-  throw new RelightError("PASSWORD_COMMAND_FAILED", `the password command failed: ${how}`);
-}
-
-/** Reads an age identity file, in which comments begin with "#". */
-async function readIdentities(path: string): Promise<readonly string[]> {
-  const keys = (await readText(path)).match(/AGE-SECRET-KEY-(?<=^[ \t]*AGE-SECRET-KEY-)\S*/gm) ?? [];
-  if (keys.length > 0) return keys;
-  throw new RelightError("CREDENTIALS_INVALID", `${path} holds no secret age key`);
-}
-
-async function readText(given: string): Promise<string> {
-  const path = expandHome(given);
-  const text = await readSecretText(path);
-  // Pipes and the files of Windows have no such modes.
-  const file = process.platform === "win32" ? undefined : await stat(path).catch(() => undefined);
-  if (file?.isFile() && file.mode & 0o004)
-    warnOnce(`everybody on this host may read ${path}. Protect it with: ${shellCommand`chmod o-rwx ${path}`}`);
-  return text;
 }

@@ -34,7 +34,7 @@ const inMerge = (key: FlagKey): string => `with ${Flag.ifExists} merge: ${flagDe
 
 export function addRestoreOptions(
   command: Command,
-  { safety = "beside the backup", yes = inMerge("yes") }: Helps = {},
+  { safety = "next to the backup", yes = inMerge("yes") }: Helps = {},
 ): Command {
   addChoiceOptions(addFlags(addCutOptions(command), ["ifExists"]), flagsOfRestores, {
     append: inMerge("append"),
@@ -61,12 +61,12 @@ export function choicesOf(flags: RestoreFlags): Choices {
     start: isEmpty(start) ? undefined : start,
   };
   if (choices.keepOrder && ifExists !== "merge") {
-    throw new RelightError("USAGE", `${Flag.keepOrder} says how a merge swaps a stream`, {
+    throw new RelightError("USAGE", `${Flag.keepOrder} applies only to merges`, {
       hint: `Add ${Flag.ifExists} merge.`,
     });
   }
   if (choices.append === undefined || ifExists === "merge") return choices;
-  throw new RelightError("USAGE", `${Flag.append} and ${Flag.noAppend} say how to merge`, {
+  throw new RelightError("USAGE", `${Flag.append} and ${Flag.noAppend} apply only to merges`, {
     hint: `Add ${Flag.ifExists} merge.`,
   });
 }

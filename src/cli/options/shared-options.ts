@@ -5,7 +5,7 @@ import { flagOption } from "./flag-option.ts";
 export const jsonOption = (help?: string): Option => flagOption("json", help);
 
 /** `--json` of a command that prints its results as they come. */
-export const jsonLinesOption = (): Option => jsonOption("JSON lines on stdout, the last one a summary");
+export const jsonLinesOption = (): Option => jsonOption("print JSON lines, ending with a summary");
 
 export const progressOption = (help?: string): Option => flagOption("noProgress", help);
 

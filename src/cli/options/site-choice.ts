@@ -35,7 +35,7 @@ export const toSiteOption = (): Option => flagOption("toSite");
 export function siteNameOf({ site, siteSigns }: SiteChoiceFlags): string | undefined {
   const name = typeof site === "string" ? site : process.env.RELIGHT_SITE || siteSigns?.name;
   if (name === undefined || isSiteName(name)) return name;
-  throw new RelightError("USAGE", `RELIGHT_SITE is no name for a site: "${name}"`, { hint: siteNameRule });
+  throw new RelightError("USAGE", `invalid site name in RELIGHT_SITE: "${name}"`, { hint: siteNameRule });
 }
 
 export function addSiteSigns(command: Command, signs: SiteSigns): void {

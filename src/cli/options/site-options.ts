@@ -60,9 +60,9 @@ export function checkSiteFlags(command: Command, { isWhole = false } = {}): void
   if (!usesSite(command)) return;
   const { allAccounts, signingKeys } = siteFlags(command);
   const flag = allAccounts ? Flag.allAccounts : signingKeys ? Flag.signingKeys : Flag.credentialsCommand;
-  if (isWhole && !allAccounts) throw new RelightError("USAGE", `${flag} needs ${Flag.allAccounts}`);
+  if (isWhole && !allAccounts) throw new RelightError("USAGE", `${flag} requires ${Flag.allAccounts}`);
   if (Object.values(systemFlags(command)).some(Boolean)) return;
-  throw new RelightError("USAGE", `${flag} needs a user of the system account`, {
-    hint: `Add ${Flag.systemCreds} with its credentials file, or ${Flag.systemContext}.`,
+  throw new RelightError("USAGE", `${flag} requires system account credentials`, {
+    hint: `Add ${Flag.systemCreds} or ${Flag.systemContext}.`,
   });
 }

@@ -34,11 +34,15 @@ export function checkSiteRestoreFlags(command: Command): void {
   checkSiteFlags(command);
   const { allAccounts, whatFits, mapAccount } = command.opts<SiteRestoreFlags>();
   if (!allAccounts) {
-    if (whatFits) throw new RelightError("USAGE", `${Flag.whatFits} needs ${Flag.allAccounts}`);
+    if (whatFits) throw new RelightError("USAGE", `${Flag.whatFits} requires ${Flag.allAccounts}`);
     if (mapAccount && !usesSite(command)) {
-      throw new RelightError("USAGE", `${Flag.mapAccount} needs the system account and a way into the new account`, {
-        hint: `Add ${Flag.systemCreds} and ${Flag.signingKeys}. Or leave it out: the streams go into the account of the user that you give.`,
-      });
+      throw new RelightError(
+        "USAGE",
+        `${Flag.mapAccount} requires credentials for the system account and the target account`,
+        {
+          hint: `Add ${Flag.systemCreds} and ${Flag.signingKeys}, or omit ${Flag.mapAccount} to restore into the connected account.`,
+        },
+      );
     }
     return;
   }
@@ -46,7 +50,7 @@ export function checkSiteRestoreFlags(command: Command): void {
   if (flag === undefined) return;
   if (!streamsNameAccount(command)) {
     throw new RelightError("USAGE", `${flag} cannot be combined with ${Flag.allAccounts}`, {
-      hint: "Name the streams of one account, as in SHOP/ORDERS.",
+      hint: "Specify streams from a single account, e.g. SHOP/ORDERS.",
     });
   }
   if (whatFits) throw new RelightError("USAGE", `${flag} cannot be combined with ${Flag.whatFits}`);

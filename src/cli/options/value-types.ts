@@ -55,21 +55,20 @@ function shardOrNone(text: string): Shard | undefined {
   const shard = parseShard(text);
   if (shard || text === "") return shard;
   throw new InvalidArgumentError(
-    `Write it like 0/4. Four shards are 0/4, 1/4, 2/4 and 3/4, and there can be ${mostShards}.`,
+    `Expected INDEX/COUNT, e.g. 0/4. The index starts at 0, and the maximum count is ${mostShards}.`,
   );
 }
 
 /** Parses `orders.*:archive.$1`, which renames the subjects that match. */
 function subjectRule(text: string, previous: readonly SubjectRule[] | undefined): SubjectRule[] {
   const at = text.indexOf(":");
-  if (at <= 0 || at === text.length - 1)
-    throw new InvalidArgumentError("Write FROM:TO, for instance orders.*:archive.$1.");
+  if (at <= 0 || at === text.length - 1) throw new InvalidArgumentError("Expected FROM:TO, e.g. orders.*:archive.$1.");
   return [...(previous ?? []), { from: text.slice(0, at), to: text.slice(at + 1) }];
 }
 
 function pattern(text: string, previous: readonly string[] | undefined): string[] {
   if (!SubjectPattern.isValid(text))
-    throw new InvalidArgumentError(`"${text}" is not a subject pattern such as orders.* or orders.>.`);
+    throw new InvalidArgumentError(`"${text}" is not a valid subject pattern. Examples: orders.* or orders.>.`);
   return [...(previous ?? []), text];
 }
 
@@ -80,7 +79,7 @@ function repeated(text: string, previous: readonly string[] | undefined): string
 function header(text: string, previous: readonly Header[] | undefined): Header[] {
   const at = text.indexOf(":");
   const one = at < 0 ? { name: text.trim() } : { name: text.slice(0, at).trim(), value: text.slice(at + 1).trim() };
-  if (one.name === "") throw new InvalidArgumentError("Write NAME or NAME:VALUE.");
+  if (one.name === "") throw new InvalidArgumentError("Expected NAME or NAME:VALUE.");
   return [...(previous ?? []), one];
 }
 
@@ -97,27 +96,27 @@ function regex(text: string, previous: readonly RegExp[] | undefined): RegExp[] 
 function addPair(text: string, earlier: readonly AccountPair[] = []): AccountPair[] {
   const [from = "", to = "", ...rest] = text.split("=");
   if (from === "" || to === "" || rest.length > 0 || (from === "*") !== (to === "*") || text.includes("@")) {
-    throw new InvalidArgumentError("Give two accounts without their domains, as in SHOP=SHOP2, or '*=*'.");
+    throw new InvalidArgumentError("Expected OLD=NEW without JetStream domains, e.g. SHOP=SHOP2 or '*=*'.");
   }
   return [...earlier, [from, to]];
 }
 
 function parseDays(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError(`"${text}" is not a number of days, such as 7.`);
+  throw new InvalidArgumentError(`Expected a number of days, e.g. 7.`);
 }
 
 /** "2.10" means 2.10.0: what that version understands, its later patches understand too. */
 function parseVersion(text: string): ServerVersion {
   const version = parseServerVersion(/^v?\d+\.\d+$/.test(text) ? `${text}.0` : text);
-  if (!version) throw new InvalidArgumentError("Give a version such as 2.10 or 2.10.26.");
+  if (!version) throw new InvalidArgumentError("Expected a version, e.g. 2.10 or 2.10.26.");
   return version;
 }
 
 function parsePercent(text: string): number {
   const percent = /^\d+(?:\.\d+)?%?$/.test(text) ? Number.parseFloat(text) : Number.NaN;
   if (percent > 0 && percent <= 100) return percent / 100;
-  throw new RelightError("USAGE", `${Flag.subset} "${text}" is not a percentage such as 5%`);
+  throw new RelightError("USAGE", `invalid ${Flag.subset} "${text}": expected a percentage, e.g. 5%`);
 }
 
 function parseNodes(text: string): number {
@@ -128,5 +127,5 @@ function parseNodes(text: string): number {
 /** A bare --lost would take the next flag, such as --dry-run, for its value. */
 function incidentId(typed: string): string {
   if (/^\w/.test(typed)) return typed;
-  throw new InvalidArgumentError("It needs the id of an incident, which relight status names.");
+  throw new InvalidArgumentError("Expected an incident ID from relight status.");
 }

@@ -12,7 +12,7 @@ import { ambiguousUnit, dayMs, durationWords, parseWrittenDuration } from "../..
 export function parseSize(text: string): number {
   const size = sizeIn(text);
   if (size === undefined) {
-    throw new InvalidArgumentError(`"${text}" is not a size such as 131072, 128K or 1MiB.`);
+    throw new InvalidArgumentError(`Expected a size, e.g. 131072, 128K or 1MiB.`);
   }
   return size;
 }
@@ -23,14 +23,13 @@ export function parseSize(text: string): number {
  */
 export function parseRate(text: string): number {
   if (!/^\s*[\d.]+\s*$/.test(text)) return parseSize(text.replace(/\/s\s*$/, ""));
-  throw new InvalidArgumentError(`"${text}" has no unit. Write ${text.trim()}KiB or ${text.trim()}MiB.`);
+  throw new InvalidArgumentError(`"${text}" has no unit. Use ${text.trim()}KiB or ${text.trim()}MiB.`);
 }
 
 /** Parses a whole number of 1 or more. Throws commander's InvalidArgumentError. */
 export function parsePositive(text: string): number {
   const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
-  if (!Number.isSafeInteger(number) || number < 1)
-    throw new InvalidArgumentError(`"${text}" is not a whole number of 1 or more.`);
+  if (!Number.isSafeInteger(number) || number < 1) throw new InvalidArgumentError(`Expected a positive integer.`);
   return number;
 }
 
@@ -53,12 +52,12 @@ export function parseDurationFlag(text: string, usual: string | undefined): numb
   const [ms, slip] = [parseSpan(text), ambiguousUnit(text)];
   // Nobody waits for months where the default is less than a day.
   if (usual === undefined || slip?.unit !== "M" || (parseSpan(usual) >= dayMs && slip.count <= 12)) return ms;
-  throw new InvalidArgumentError(`It means ${durationWords(ms)}; ${slip.advice}.`);
+  throw new InvalidArgumentError(`This value means ${durationWords(ms)}; ${slip.advice}.`);
 }
 
 function parseSpan(text: string): number {
   const ms = parseWrittenDuration(text) ?? -1;
-  if (ms < 0) throw new InvalidArgumentError('It must be a duration such as "5s", "1m30s" or "500ms".');
+  if (ms < 0) throw new InvalidArgumentError("Expected a duration, e.g. 5s, 1m30s or 500ms.");
   return ms;
 }
 
@@ -75,14 +74,14 @@ export function streamInRepository(typed: string, previous: readonly string[] | 
   // The account is empty if the server did not report it. A leading dot means a path.
   const isName = isStreamName((parts.at(-1) ?? "").replaceAll("*", "_"));
   if (parts.length > 2 || !isName || name.startsWith(".")) {
-    throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
+    throw new InvalidArgumentError(`"${name}" is not a valid stream name.`);
   }
   return [...(previous ?? []), name];
 }
 
 /** The same for `relight backup`. A stream that is named like a subcommand needs its account there. */
 export function streamToBackUp(name: string, previous: readonly string[] | undefined): readonly string[] {
-  if (otherTools.includes(name)) throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
+  if (otherTools.includes(name)) throw new InvalidArgumentError(`"${name}" is not a valid stream name.`);
   return streamInRepository(name, previous);
 }
 
@@ -90,7 +89,7 @@ export function streamToBackUp(name: string, previous: readonly string[] | undef
 export function streamName(typed: string): string {
   const text = shownName(typed);
   if (isStreamName(text)) return text;
-  throw new InvalidArgumentError("A stream's name has no spaces, dots, wildcards or slashes.");
+  throw new InvalidArgumentError("Stream names cannot contain spaces, dots, wildcards or slashes.");
 }
 
 /** Parses the values of a flag that names streams and may be repeated. */
@@ -99,7 +98,7 @@ export const streamNames = (typed: string, previous: readonly string[] = []): re
   shownName(typed),
 ];
 
-export const siteNameRule = `A site's name has letters, digits, ".", "_" and "-", such as prod-eu.`;
+export const siteNameRule = `Site names may contain only letters, digits, ".", "_" and "-", e.g. prod-eu.`;
 
 export function parseSiteName(name: string): string {
   if (isSiteName(name)) return name;

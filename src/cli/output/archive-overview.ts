@@ -22,7 +22,7 @@ export function renderOverview(
     ["File", stored.archive],
     ["Format", report.format],
     ["Size", `${formatBytes(stored.archiveBytes)}, ${formatBytes(report.decodedBytes)} uncompressed`],
-    ...(stored.manifest?.server ? ([["Made by", `nats-server ${stored.manifest.server.version}`]] as Row[]) : []),
+    ...(stored.manifest?.server ? ([["Created by", `nats-server ${stored.manifest.server.version}`]] as Row[]) : []),
     ["Manifest", stored.manifest ? `written by ${stored.manifest.tool} at ${stored.manifest.verified.at}` : "none"],
   ];
   const content: Row[] = [
@@ -46,12 +46,12 @@ export function renderOverview(
   ];
   if (gaps.count > 0) {
     const more = gaps.count - gaps.largest.length;
-    sections.push([more > 0 ? `Gaps, the ${gaps.largest.length} largest` : "Gaps", gaps.largest.map(gapRow)]);
+    sections.push([more > 0 ? `Largest gaps (top ${gaps.largest.length})` : "Gaps", gaps.largest.map(gapRow)]);
     if (gaps.count > 1) sections.push(["All Gaps", reasonRows(gaps.reasons)]);
   }
   if (subjects.size > 0) {
     sections.push([
-      shown.length < subjects.size ? `Subjects, the ${shown.length} with most messages` : "Subjects",
+      shown.length < subjects.size ? `Subjects by message count (top ${shown.length})` : "Subjects",
       shown.map(({ subject, messages }): Row => [subject, countText(messages, "message")]),
     ]);
   }
@@ -64,7 +64,7 @@ export function renderOverview(
           state
             ? `delivered up to ${groupDigits(state.delivered.stream)}, acknowledged up to ${groupDigits(state.ackFloor.stream)}, ` +
               `${groupDigits(state.pending.length)} unacknowledged`
-            : "not started: begins by its deliver policy",
+            : "no deliveries yet (deliver policy applies)",
         ],
       ),
     ]);
@@ -78,12 +78,12 @@ export function renderOverview(
 
 /** Why a sequence has no message. */
 const reasonTexts: Readonly<Record<GapReason, string>> = {
-  lost: "lost: the index lists them, but the server did not copy them",
+  lost: "lost: listed in the index, but missing from the server's snapshot",
   deleted: "deleted, purged or acknowledged",
   erased: "erased or skipped",
   removed: "removed by a limit, a purge or a delete",
-  absent: "removed with their blocks before the backup",
-  unknown: "reason unknown: a v2 archive holds only live messages",
+  absent: "message blocks removed before the backup",
+  unknown: "reason unknown: v2 archives contain only live messages",
 };
 
 function gapRow({ first, last, reasons }: Gap): Row {

@@ -31,7 +31,7 @@ export class Chapters {
   /** What a drill found of one stream. */
   comparison({ stream, messages, consumers, differences, notes }: StreamComparison): void {
     const name = stream.padEnd(8);
-    const same = notes.length === 0 ? "the same" : "the same, except as noted";
+    const same = notes.length === 0 ? "identical" : "identical except as noted";
     const found =
       differences.length === 0
         ? [`  ✓ ${name}  ${countText(messages, "message")}, ${countText(consumers, "consumer")}: ${same}`]

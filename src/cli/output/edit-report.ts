@@ -20,8 +20,8 @@ const reasons: Readonly<Record<DropReason, string>> = {
   subject: "by subject",
   header: "by header",
   payload: "by payload",
-  "per-subject": "as older than the newest of their subjects",
-  "key-removed": "as older values or removed keys",
+  "per-subject": "by the per-subject limit",
+  "key-removed": "as superseded values or deleted keys",
 };
 
 /** Shows how much of a backup has been read. */
@@ -60,18 +60,19 @@ function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, sou
   const lines = [
     `${directory === undefined ? "Would keep" : "Kept"} ${groupDigits(messages)} of ` +
       `${countText(report.sourceMessages, "message")} of stream "${source}"${messages > 0 ? range : ""}` +
-      (lastSequence > lastMessage ? `; the stream continues after sequence ${lastSequence}` : ""),
+      (lastSequence > lastMessage ? `; the stream's last sequence is ${lastSequence}` : ""),
   ];
   for (const [reason, count] of Object.entries(report.dropped)) {
     lines.push(`  ${groupDigits(count)} dropped ${reasons[reason as DropReason]}`);
   }
   lines.push(`${countText(consumers.length, "consumer")}${consumers.length > 0 ? `: ${consumers.join(", ")}` : ""}`);
   if (notes.length > 0) lines.push("Notes:", ...notes.map((note) => `  ${note}`));
-  if (keyFile) lines.push(`The replaced names are in ${keyFile}: keep it secret, and apart from the backup`);
+  if (keyFile)
+    lines.push(`The original names are in ${keyFile}. Keep this file secret, and store it separately from the backup.`);
   lines.push(
     directory === undefined
       ? "Nothing was written"
-      : `Stream "${plan.config.name}" is in ${directory}, as a ${plan.format} archive, read back and proven`,
+      : `Wrote and verified stream "${plan.config.name}" in ${directory} (${plan.format} archive)`,
   );
   return `${lines.join("\n")}\n`;
 }
@@ -127,13 +128,13 @@ function renderExtracted(report: ExtractReport, salvaged: boolean): string {
     `, ${countText(consumers.length, "consumer")}`;
   const lines =
     status === "planned"
-      ? [`Stream "${stream}" would be extracted into account ${account}: ${content}`, `It would be in ${path}`]
+      ? [`Stream "${stream}" would be extracted into account ${account}: ${content}`, `Path: ${path}`]
       : [`Extracted stream "${stream}" into account ${account}: ${content}`, `${formatBytes(bytes)} in ${path}`];
-  const proven = salvaged ? "The readable part of the archive is proven" : "The archive is whole";
+  const proven = salvaged ? "The readable part of the archive was verified" : "The archive was verified";
   lines.push(
     ...report.changes.map((change) => `  change: ${change}`),
     ...report.notes.map((note) => `  note: ${note}`),
-    status === "planned" ? `${proven}. Nothing was changed.` : "A server that starts on this store loads the stream.",
+    status === "planned" ? `${proven}. Nothing was changed.` : "The server will load the stream on startup.",
   );
   return `${lines.join("\n")}\n`;
 }
@@ -182,6 +183,6 @@ function renderExtractedCount(streams: readonly ExtractedStream[], dryRun: boole
   const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
   return (
     `${good} of ${countText(streams.length, "stream")} ${dryRun ? "would be extracted" : "extracted"}${failed}\n` +
-    (dryRun ? "Nothing was changed.\n" : good > 0 ? "A server that starts on this store loads them.\n" : "")
+    (dryRun ? "Nothing was changed.\n" : good > 0 ? "The server will load the streams on startup.\n" : "")
   );
 }

@@ -37,7 +37,7 @@ export const firstPageFormat: HelpConfiguration = {
     const all = help.visibleCommands(program);
     const shown = everyday.flatMap((name) => all.find((command) => command.name() === name) ?? []);
     help.visibleCommands = () => shown;
-    help.groupItems = (_all, visible) => new Map([[visible === shown ? "Everyday commands:" : "Options:", visible]]);
+    help.groupItems = (_all, visible) => new Map([[visible === shown ? "Common commands:" : "Options:", visible]]);
     return `${Help.prototype.formatHelp.call(help, program, help)}\nFor ${all.length - shown.length} more commands: relight help --all\n`;
   },
 };

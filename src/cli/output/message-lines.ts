@@ -76,7 +76,7 @@ export function objectTable(objects: Iterable<BucketObject>): Iterable<string> {
       formatBytes(bytes),
       String(chunks),
       time === 0n ? "" : (isoTime(time) ?? ""),
-      problem ?? (deleted ? "deleted" : "✓ digest right"),
+      problem ?? (deleted ? "deleted" : "✓ digest verified"),
     ]),
   );
 }

@@ -69,7 +69,7 @@ export class ContentPrinter {
   }
 }
 
-export const printNothingFound = (): void => printMessage("no message was found\n");
+export const printNothingFound = (): void => printMessage("no matching messages found\n");
 
 /** Prints a line for each message, key or object.  */
 export async function printContentJson(listing: Listing, base64 = false): Promise<void> {

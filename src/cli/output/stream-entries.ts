@@ -19,10 +19,10 @@ export function printEntries(states: readonly StreamState[]): void {
     return [`${account}/${stream}`, groupDigits(messages), ...times, vanished_at ? "gone" : ""];
   });
   rows.sort(([a = ""], [b = ""]) => (shownNames().inText(a) < shownNames().inText(b) ? -1 : 1));
-  printText(renderTable(["Stream", "Messages", "As of (UTC)", "Compared in full", ""], rows));
+  printText(renderTable(["Stream", "Messages", "As of (UTC)", "Fully compared", ""], rows));
   for (const { account, stream, differences } of streams) {
     for (const text of differences)
-      printText(`DIFFERS ${account}/${stream}: this is not what the server had; ${text}\n`);
+      printText(`DIFFERS ${account}/${stream}: the backup does not match the server; ${text}\n`);
   }
 }
 
@@ -56,7 +56,7 @@ export function printEntriesJson(command: "show" | "ls", sites: readonly ShownSt
 
 export function warnOfOtherTimes(states: readonly StreamState[]): void {
   if (states.some(({ until }) => until !== undefined)) {
-    printWarning("these numbers are those of each stream's backup, not those of the time that you named\n");
+    printWarning("the counts are from each stream's backup and may differ at the requested time\n");
   }
 }
 

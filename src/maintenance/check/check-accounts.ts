@@ -11,7 +11,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { auditWarning, isAuditDenied } from "./check-audit.ts";
 import { checkPermissions } from "./check-permissions.ts";
 import type { ClockReading } from "./clocks.ts";
@@ -64,9 +64,11 @@ async function describeSite({ survey, lacksWayInto }: ListedSite): Promise<strin
     if (isEmpty && (await lacksWayInto(id, jwt ?? undefined))) closed.push(id);
   }
   return [
-    `the system account sees ${countText(accounts.length, "account")} on ${countText(servers.length, "server")}`,
-    ...(listsAll ? [] : ["their resolver shows only the accounts that are in use"]),
-    ...(closed.length === 0 ? [] : [`${shortNameList(closed)} will need a key or a user with the first stream`]),
+    `found ${countText(accounts.length, "account")} on ${countText(servers.length, "server")}`,
+    ...(listsAll ? [] : ["the resolver lists only active accounts"]),
+    ...(closed.length === 0
+      ? []
+      : [`no credentials for ${shortNameList(closed)} (required as soon as a stream is created there)`]),
   ].join("; ");
 }
 
@@ -85,7 +87,7 @@ async function checkAccount(
     const before = clock.now();
     const list = await api.streams();
     const ts = list.streams[0]?.ts;
-    if (ts) clocks.push({ of: "that of the server", time: Date.parse(ts), before, after: clock.now() });
+    if (ts) clocks.push({ of: "the server", time: Date.parse(ts), before, after: clock.now() });
     listed = { account, streams: [...list.streams.map(({ config }) => config.name), ...list.missing] };
     streams = list.streams.filter(({ config }) => isCovered({ account, stream: config.name }));
     const silent = list.missing.find((stream) => isCovered({ account, stream }));
@@ -100,7 +102,7 @@ async function checkAccount(
     for (const info of as.restricted === false ? streams : []) {
       if (!hasSnapshots(api.serverVersion, info.config)) await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
     }
-    return `enough to back up ${streams.length === 1 ? "the only stream" : `all ${groupDigits(streams.length)} streams`}`;
+    return `sufficient to back up ${countText(streams.length, "stream")}`;
   });
   return [
     { name: "server", listed, ...server },

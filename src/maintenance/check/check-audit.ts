@@ -24,7 +24,7 @@ export function auditWarning(accounts: readonly string[]): CheckResult {
   const where = accounts.length > 0 ? ` in ${shortNameList(accounts)}` : "";
   return {
     name: "permissions",
-    text: `purges of queues will not be detected${where}`,
+    text: `work queue purges will not be detected${where}`,
     warning: `Allow the backup user to subscribe to "${auditSubject}".`,
   };
 }

@@ -7,7 +7,7 @@ import type { SetupCheck } from "./setup-check.ts";
 export async function checkBucket(store: Store): Promise<readonly SetupCheck[]> {
   if (!store.rules) return [];
   const rules = await store.rules().catch(ignoring());
-  return rules ? judgeBucket(rules) : [hiddenRules("the store did not answer")];
+  return rules ? judgeBucket(rules) : [hiddenRules("the storage did not respond")];
 }
 
 /** Says what a bucket's own rules will do to a repository. Pure. */
@@ -22,23 +22,25 @@ export function judgeBucket(bucket: BucketRules): readonly SetupCheck[] {
     checks.push({ name: "bucket", text, error: new RelightError("BUCKET_EXPIRES", text) });
   }
   if (archiving) {
-    const why = "New backups build on old objects, so every restore would wait hours for a thaw.";
-    warn(`${ruleText(archiving)} moves objects to an archive tier`, `${why} Keep the repository out of that rule.`);
+    const why = "New backups depend on old objects, so every restore would wait hours for retrieval.";
+    warn(`${ruleText(archiving)} moves objects to an archive tier`, `${why} Exclude the repository from this rule.`);
   }
   if (keepsVersions && !ruleTo(bucket, "remove old versions", ["packs/"])) {
-    const text = hiddenBecause ? "keeps old versions" : "keeps old versions, and no lifecycle rule removes them";
-    warn(text, "A prune frees space only if a lifecycle rule removes noncurrent versions.");
+    const text = hiddenBecause
+      ? "versioning is enabled"
+      : "versioning is enabled, and no lifecycle rule removes noncurrent versions";
+    warn(text, "Pruning frees space only if a lifecycle rule removes noncurrent versions.");
   }
   if (billedDays) {
-    const why = "Following writes and deletes an object every second, and each one is billed.";
+    const why = "Continuous backup writes and deletes one object per second, and each is billed for that period.";
     warn(`${maker} usually bills deleted objects for ${billedDays} days`, why);
   }
   if (hiddenBecause && !expiry) checks.push(hiddenRules(hiddenBecause));
-  return checks.length > 0 ? checks : [{ name: "bucket", text: "no lifecycle rule harms the repository" }];
+  return checks.length > 0 ? checks : [{ name: "bucket", text: "no conflicting lifecycle rules" }];
 }
 
 const hiddenRules = (because: string): SetupCheck => ({
   name: "bucket",
-  text: `its lifecycle rules cannot be seen, because ${because}`,
+  text: `cannot read the lifecycle rules because ${because}`,
   warning: hiddenAdvice,
 });

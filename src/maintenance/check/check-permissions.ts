@@ -29,10 +29,10 @@ export async function checkPermissions(api: JetStreamApi, streams: readonly Stre
   if (missing.length === 0) return;
   throw new RelightError(
     "PERMISSION_DENIED",
-    `this user may not publish to ${missing.map((one) => `"${one}"`).join(", ")}`,
+    `the user lacks permission to publish to ${missing.map((one) => `"${one}"`).join(", ")}`,
     {
       context: { permissions: missing },
-      hint: "Allow it to publish to these subjects.",
+      hint: "Grant the user publish permission for these subjects.",
     },
   );
 }

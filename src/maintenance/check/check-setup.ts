@@ -41,7 +41,7 @@ export async function* checkSetup(context: Context, setup: Setup): AsyncGenerato
   if (clocks.length === 0) return;
   const compared = await attempt(context, async () => {
     compareClocks(clocks);
-    return "agree";
+    return "in sync";
   });
   yield { name: "clocks", ...compared };
 }
@@ -55,8 +55,10 @@ export async function* checkRepository(
   let repository: Repository | undefined;
   const opened = await attempt(context, async () => {
     repository = await openRepository();
-    if (repository.config.encryption === "none") return "none is needed: the repository is not encrypted";
-    return repository.readsMessages ? "opens the repository" : "can write and list backups, but not read messages";
+    if (repository.config.encryption === "none") return "not required (the repository is not encrypted)";
+    return repository.readsMessages
+      ? "valid"
+      : "valid, write-only (can write and list backups, but cannot read messages)";
   });
   const isThere = opened.error === undefined || ["WRONG_KEY", "NOT_ENCRYPTED"].includes(opened.error.code);
   if (isThere) yield { name: "repository", text: address };
@@ -68,13 +70,14 @@ export async function* checkRepository(
     const { deletes, overwrites } = await probeStore(store);
     const before = clockOf(context).now();
     const time = (await store.now()).getTime();
-    clocks.push({ of: "that of the repository's store", time, before, after: clockOf(context).now() });
+    clocks.push({ of: "the repository's store", time, before, after: clockOf(context).now() });
     if (!deletes)
       warning =
-        "It locks objects, or this user may not delete. Meanwhile a prune frees nothing, and keys cannot be removed.";
-    const does = deletes ? "writes, reads and deletes" : "writes and reads, and deletes nothing yet";
-    if (overwrites) return `${does}; it has no conditional writes, so Relight checks each name before it writes`;
-    return deletes ? `${does}, and never overwrites` : does;
+        "Objects are locked, or the credentials lack delete permission. Prune cannot free space, and keys cannot be removed.";
+    const does = deletes ? "read, write and delete work" : "read and write work, delete was denied";
+    if (overwrites)
+      return `${does}; conditional writes are not supported, so Relight checks that an object does not exist before writing it`;
+    return deletes ? `${does}; conditional writes are supported` : does;
   });
   yield { name: "store", ...probed, warning };
   if (!probed.error) yield* await checkBucket(store);

@@ -23,7 +23,7 @@ export async function* checkSite(
     const claim = doubtAbout(found.sites, found.site);
     if (claim) throw undecided(claim);
     const news = await newSiteOf(repository, found);
-    if (news) return `${news.name} would be a new site beside ${shortNameList(news.others)}`;
+    if (news) return `${news.name} would be added as a new site (existing: ${shortNameList(news.others)})`;
     return (await sitesWithBackups(repository, found.sites)).length > 1 ? found.site.name : "";
   });
   // Other checks tell of servers and stores that fail.

@@ -22,7 +22,8 @@ export function compareClocks(readings: readonly ClockReading[]): void {
   const text = wrong.map(
     ({ of, ms }) => `${of} is ${Math.round(Math.abs(ms) / 1_000)} s ${ms > 0 ? "ahead" : "behind"}`,
   );
-  throw new RelightError("CLOCKS_DIFFER", `compared with this computer's clock, ${text.join(", and ")}`, {
-    context: { ahead_ms: Object.fromEntries(wrong.map(({ of, ms }) => [of, ms])) },
+  throw new RelightError("CLOCKS_DIFFER", `clock skew relative to this host: ${text.join(", and ")}`, {
+    // The keys are released.
+    context: { ahead_ms: Object.fromEntries(wrong.map(({ of, ms }) => [`that of ${of}`, ms])) },
   });
 }
