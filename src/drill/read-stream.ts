@@ -38,5 +38,5 @@ export const notCompared = (stream: string, why: string): StreamComparison => {
 /** A stream that cannot be read is a result of a drill, and not an error. Throws CANCELLED again. */
 export function unreadable(stream: string, error: unknown): StreamComparison {
   if (!isRelightError(error) || error.code === "CANCELLED") throw error;
-  return notCompared(stream, `it cannot be read: ${error.message}`);
+  return notCompared(stream, `failed to read the stream: ${error.message}`);
 }

@@ -40,20 +40,20 @@ interface ApplyFlags extends RecoveryFlags {
 export function registerClusterApply(parent: Command): void {
   const command = parent
     .command("apply [plan]")
-    .summary("recover the cluster step by step, and verify each step")
+    .summary("recover a cluster, verifying each step")
     .description(
-      "Recovers a cluster. It looks, plans as `relight cluster plan` does, does the first step that is ready and waits until it\n" +
-        "has worked. Then it looks again, until nothing is left that it may do. If a step for a stream fails, the steps that depend\n" +
-        "on it are left out; any other failure ends the recovery. With a plan from `cluster plan --json` it does only the steps of\n" +
-        "that plan. You can stop it at any moment and run it again: it continues where it was.",
+      "Recover a cluster. Relight creates a plan like `relight cluster plan`, runs the next step, verifies the " +
+        "result, and repeats until no automatic steps remain. If a step for a stream fails, the steps that depend on " +
+        "it are skipped. Any other failure stops the recovery.\n\nPass a plan file from `cluster plan --json` to " +
+        "run only the steps in that file. It is safe to interrupt the command. Rerun it to resume.",
     );
   addChoiceOptions(addLedgerOptions(addRecoveryOptions(command), { required: true }), flagsOfRecoveries)
-    .addOption(yesOption("do not ask before steps that cannot be undone"))
-    .addOption(dryRunOption("show the steps of the current plan, and do nothing"))
+    .addOption(yesOption("skip the confirmation prompt for irreversible steps"))
+    .addOption(dryRunOption("show the plan without applying it"))
     .addOption(flagOption("audit"))
     .addOption(flagOption("wait"))
-    .addOption(progressOption("log lines instead of a line that is redrawn"))
-    .addOption(jsonOption("one JSON document on stdout: schemas/cluster-recovery.json"))
+    .addOption(progressOption("print log lines instead of a live progress line"))
+    .addOption(jsonOption("print the result as JSON (schemas/cluster-recovery.json)"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -64,8 +64,8 @@ export function registerClusterApply(parent: Command): void {
         "  relight cluster apply --context orders --account-context shop \\\n" +
         "    --system-context sys --gone n3 --backups ./orders ./shop\n" +
         "  relight cluster apply plan.json --system-context sys --gone n3 --yes\n" +
-        "\nExit codes: 0 all done and verified, or nothing to do; 3 something is left for a person; 1 a step failed; 11 another\n" +
-        "recovery of this cluster is running; 130 cancelled.\n",
+        "\nExit codes: 0 success or nothing to do, 1 a step failed, 3 manual action required, 11 another\n" +
+        "recovery is running, 130 cancelled.\n",
     );
   addSiteOptions(addClusterOptions(command)).action((path: string | undefined, flags: ApplyFlags) =>
     flags.dryRun && path === undefined
@@ -108,7 +108,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
         {
           signal,
           onStart: (start) => {
-            for (const text of start.refused) printMessage(`relight: not counted as a backup: ${text}\n`);
+            for (const text of start.refused) printMessage(`relight: skipping backup: ${text}\n`);
             onEvent(start);
           },
           onEvent: (event) => {
@@ -135,13 +135,13 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
 
 function validate({ dryRun, yes }: ApplyFlags): void {
   if (dryRun) {
-    throw new RelightError("USAGE", `${Flag.dryRun} makes a new plan, so it cannot be used with a plan file`, {
-      hint: "Leave one of them out.",
+    throw new RelightError("USAGE", `${Flag.dryRun} cannot be used with a plan file`, {
+      hint: `Omit either ${Flag.dryRun} or the plan file.`,
     });
   }
   if (yes || process.stdin.isTTY) return;
-  throw new RelightError("USAGE", "it asks before steps that cannot be undone, and there is no terminal to ask on", {
-    hint: `See what it would do with ${Flag.dryRun}, then pass ${Flag.yes}.`,
+  throw new RelightError("USAGE", "irreversible steps require confirmation, but stdin is not a terminal", {
+    hint: `Review the plan with ${Flag.dryRun}, then rerun with ${Flag.yes}.`,
   });
 }
 
@@ -158,7 +158,7 @@ async function printOutcome(
   if (missing.length > 0 && !isSite) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);
   else if (outcome.status === "left") {
     const plan = recoveryCommand("plan", { words: operatorWords(flags), accept: [] });
-    printText(`See what to do next: ${suggest([plan])}\n`);
+    printText(`Show the remaining steps: ${suggest([plan])}\n`);
   }
   if (!isEmptyReport(outcome.lossReport)) printLossSummary(outcome.lossReport, complete);
 }

@@ -31,9 +31,9 @@ export interface ChangeFlags {
 export interface ChangeCommand<Connection> {
   /** The server's name, which `--force` must repeat; undefined when the command has no such flag. */
   readonly server: string | undefined;
-  /** What it asks before: "a server is removed"; undefined when it does not ask. */
+  /** The action that needs confirmation: "removing a server"; undefined when it does not ask. */
   readonly asksBefore: string | undefined;
-  /** Why it can do nothing on a server without a cluster. */
+  /** The action that a standalone server does not support: "remove a peer". */
   readonly noCluster: string;
   /** Takes the connection that the change needs. Throws when it is missing. */
   readonly connection: (session: ClusterSession) => Connection;
@@ -59,8 +59,8 @@ export interface ChangeRun<Connection> {
 /** Adds the options that come last in all of these commands. */
 export function addChangeOutputOptions(command: Command): Command {
   command
-    .addOption(progressOption("log lines instead of a line that is redrawn"))
-    .addOption(jsonOption("one JSON document on stdout: schemas/cluster-change.json"));
+    .addOption(progressOption("print log lines instead of a live progress line"))
+    .addOption(jsonOption("print the result as JSON (schemas/cluster-change.json)"));
   return addLedgerOptions(command, { required: true }).addOption(flagOption("audit"));
 }
 
@@ -73,14 +73,11 @@ export async function performChange<Connection>(
   const asks = asksBefore !== undefined && !flags.yes && !flags.dryRun && flags.force === undefined;
   const validate = (): void => {
     if (flags.force !== undefined && server !== undefined && flags.force !== server) {
-      throw new RelightError(
-        "USAGE",
-        `${Flag.force} must repeat the server's name: ${shellCommand`--force ${server}`}`,
-      );
+      throw new RelightError("USAGE", `${Flag.force} must match the server name: ${shellCommand`--force ${server}`}`);
     }
     if (!asks || process.stdin.isTTY) return;
-    throw new RelightError("USAGE", `it asks before ${asksBefore}, and there is no terminal to ask on`, {
-      hint: `See what it would do with ${Flag.dryRun}, then pass ${Flag.yes}.`,
+    throw new RelightError("USAGE", `${asksBefore} requires confirmation, but stdin is not a terminal`, {
+      hint: `Preview the change with ${Flag.dryRun}, then rerun with ${Flag.yes}.`,
     });
   };
   const { changeExitCode, renderChange } = await import("../output/change-report.ts");
@@ -93,7 +90,7 @@ export async function performChange<Connection>(
     const session = use(await connectCluster(command, signal));
     const needed = connection(session);
     const { path } = await openLedger(flags.ledger, session.system ?? session.account?.connection);
-    if (path === null) throw new RelightError("USAGE", `this server belongs to no cluster: ${noCluster}`);
+    if (path === null) throw new RelightError("USAGE", `cannot ${noCluster}: the server is not part of a cluster`);
     using progress = new RecoveryProgress(process.stderr, redraws(flags));
     return await change({
       connection: needed,

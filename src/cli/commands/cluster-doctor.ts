@@ -27,14 +27,14 @@ const sample = 5_000;
 export function registerClusterDoctor(parent: Command): void {
   const command = parent
     .command("doctor")
-    .summary("find what is wrong, and what would break when the next server fails")
+    .summary("check a cluster for problems and single points of failure")
     .description(
-      "Looks at the cluster twice, 12 s apart, and reports problems with evidence and a hint, the worst first.\n" +
-        "It changes nothing in the cluster, and remembers what it saw.\n" +
-        "Exit code 0: nothing to fix; 3: critical findings or warnings.",
+      "Check a cluster for problems and single points of failure. Relight probes the cluster twice, 12 s apart, " +
+        "and lists the findings by severity, each with evidence and a suggested fix. It updates the cluster ledger " +
+        "and does not modify the cluster.\n\nExit codes: 0 no problems, 3 warnings or critical findings.",
     )
-    .addOption(flagOption("once", "look only once, without the checks that need two probes"))
-    .addOption(flagOption("backups", "check these backups too: of accounts or of single streams"))
+    .addOption(flagOption("once", "probe only once and skip the checks that require two probes"))
+    .addOption(flagOption("backups", "also check these account or stream backup directories"))
     .addOption(flagOption("deep"))
     .addOption(jsonOption())
     .addHelpText(
@@ -60,11 +60,11 @@ export function registerClusterDoctor(parent: Command): void {
           repository,
           sample: flags.deep ? sample : undefined,
           signal,
-          onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s (not with ${Flag.once}).\n`),
+          onWait: (ms) => printMessage(`Probing again in ${Math.ceil(ms / 1000)} s (skip with ${Flag.once}).\n`),
           onNotice: printNotice,
           onReading: reportReading,
           onSample: (messages) =>
-            printMessage(`Reading up to ${groupDigits(messages)} messages of each stream on every replica.\n`),
+            printMessage(`Reading up to ${groupDigits(messages)} messages per stream from every replica.\n`),
         });
         return { examination, clusterState, notSeen: blindSpots(clusterState.later) };
       },

@@ -24,19 +24,20 @@ interface VerifyFlags extends ProgressFlags {
 export function registerClusterVerify(parent: Command): void {
   const command = parent
     .command("verify")
-    .summary(`compare the replicas of every stream; ${Flag.deep} reads each of them`)
+    .summary("check that the replicas of every stream are consistent")
     .description(
-      "Compares the counters of the replicas of every stream, in two probes 12 s apart. A replica with the right counters can still\n" +
-        "be unreadable. --deep therefore reads every replica, compares them message by message, and names the sequences that cannot\n" +
-        "be read, are missing or differ. It reads through short-lived consumers in memory; it changes nothing else and moves no leader.",
+      "Check that the replicas of every stream are consistent. By default, Relight compares message counts and " +
+        "sequence numbers in two probes, 12 s apart. This does not detect unreadable data.\n\nWith --deep, Relight " +
+        "reads every replica and reports unreadable, missing and mismatched messages. It creates temporary in-memory " +
+        "consumers, but changes nothing else and triggers no leader elections.",
     )
-    .addOption(flagOption("deep", "read the content of every replica of the account's streams"))
+    .addOption(flagOption("deep", "read and compare the messages on every replica of the account's streams"))
     .addOption(flagOption("stream"))
     .addOption(flagOption("sample"))
     .addOption(flagOption("rate"))
     .addOption(flagOption("all"))
     .addOption(
-      flagOption("allowEmpty", "succeed when no stream is seen without the system account; exit code 3 otherwise"),
+      flagOption("allowEmpty", "exit with code 0 instead of 3 if no streams are found without system account access"),
     )
     .addOption(progressOption())
     .addOption(jsonOption())
@@ -47,7 +48,7 @@ export function registerClusterVerify(parent: Command): void {
         "  relight cluster verify --deep --stream ORDERS --system-context sys\n" +
         "  relight cluster verify --deep --sample 10000 --rate 20M --json |\n" +
         "    jq '.streams[] | select(.verdict != \"proven\")'\n" +
-        "\nExit codes: 0 proven, 13 damage found, 3 something could not be proven, 14 unreachable, 130 cancelled.\n",
+        "\nExit codes: 0 verified, 3 not fully verified, 13 damage found, 14 cluster unreachable, 130 cancelled.\n",
     );
   addSiteOptions(addClusterOptions(command)).action((flags: VerifyFlags) => {
     const { deep = false, stream: streams = [], sample, rate: bytesPerSecond, all = false } = flags;
@@ -65,7 +66,7 @@ export function registerClusterVerify(parent: Command): void {
           signal,
           onWait: (ms) => {
             const seconds = Math.ceil(ms / 1000);
-            printMessage(`Looking again in ${seconds} s, as counters differ for a moment while messages arrive.\n`);
+            printMessage(`Probing again in ${seconds} s to rule out replication lag.\n`);
           },
           onEvent: (event) => {
             if (event.type === "progress") {
@@ -95,7 +96,7 @@ export function registerClusterVerify(parent: Command): void {
 function validate(flags: VerifyFlags): void {
   if (flags.deep) return;
   for (const name of ["sample", "rate"] as const) {
-    if (flags[name] !== undefined) throw new RelightError("USAGE", `--${name} needs ${Flag.deep}`);
+    if (flags[name] !== undefined) throw new RelightError("USAGE", `--${name} requires ${Flag.deep}`);
   }
 }
 

@@ -31,23 +31,24 @@ interface WatchFlags extends BackupSourceFlags, ProgressFlags {
 export function registerClusterWatch(parent: Command): void {
   const command = parent
     .command("watch")
-    .summary(`show live what the cluster has lost; with ${Flag.auto} replace a dead server`)
+    .summary("monitor a cluster and optionally replace a failed server")
     .description(
-      "Looks at the cluster every few seconds until it is stopped. On a terminal it shows what `relight cluster status` shows and\n" +
-        "what `relight cluster plan` proposes; elsewhere it prints a line for each change. A lost connection does not end it. It\n" +
-        "remembers what streams hold, so that backups can be compared with that when a server dies.\n" +
-        "With --auto it replaces a dead server by itself, and does nothing else. It does so only when it saw that one server die and\n" +
-        "nothing else is wrong, every stream on it has its quorum, another server can take each replica, and a fresh backup has every\n" +
-        "stream that was only there. Otherwise it proposes the steps, with the reasons. See docs/clusters.md.",
+      "Monitor a cluster until interrupted. On a terminal, show a live view of `relight cluster status` and " +
+        "`relight cluster plan`. Otherwise, print one line per change. Relight reconnects automatically, and " +
+        "records stream state in the cluster ledger so that backups can be checked against it after a server fails.\n" +
+        "\nWith --auto, Relight replaces a failed server without confirmation. This requires that the watch observed " +
+        "the failure, the cluster has no other problems, every replicated stream has quorum, each replica fits on " +
+        "another server, and each single-replica stream on the server has a recent backup. Otherwise, Relight only " +
+        "shows the proposed steps and the unmet conditions. See docs/clusters.md.",
     )
     .addOption(flagOption("interval"))
     .addOption(flagOption("auto"))
     .addOption(flagOption("goneAfter"))
-    .addOption(flagOption("backups", "backups to restore lost streams from; read again while something is wrong"));
+    .addOption(flagOption("backups", "backup directories to restore lost streams from (rescanned during an outage)"));
   addLedgerOptions(addRepositorySource(command))
     .addOption(flagOption("audit"))
-    .addOption(progressOption("print lines on a terminal too, instead of a screen that is redrawn"))
-    .addOption(jsonOption("JSON lines, one for each change: schemas/cluster-watch.json"))
+    .addOption(progressOption("print log lines instead of a live view"))
+    .addOption(jsonOption("print one JSON line per change (schemas/cluster-watch.json)"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -55,10 +56,11 @@ export function registerClusterWatch(parent: Command): void {
         "  relight cluster watch --system-context sys --json |\n" +
         "    jq 'select(.light == \"red\")'\n" +
         "  relight cluster watch --system-context sys --auto --backups ./all\n" +
-        "\nA server that reads a large store while it starts is as silent as a dead one: set --gone-after to more than your slowest\n" +
-        "start takes. Run only one watch with --auto for a cluster, and not on one of its servers.\n" +
-        "\nExit codes: 0 stopped by Ctrl-C or SIGTERM, the normal end; 130 stopped while it was replacing a server; 14 the cluster\n" +
-        "could not be reached at the start.\n",
+        "\nA server that is loading a large store at startup looks the same as a failed server. Set\n" +
+        "--gone-after higher than your slowest startup time. Run only one watch with --auto per cluster,\n" +
+        "on a host outside the cluster.\n" +
+        "\nExit codes: 0 stopped by Ctrl-C or SIGTERM, 14 cluster unreachable at startup, 130 interrupted\n" +
+        "while replacing a server.\n",
     );
   addSiteOptions(addClusterOptions(command)).action((flags: WatchFlags) => watch(command, flags));
 }
@@ -109,13 +111,13 @@ async function watchAsTyped(
   const first = opening.use(await open());
   const sources = await openBackupSources({ signal }, flags, () => first);
   if (auto && !first.system) {
-    throw new RelightError("USAGE", `${Flag.auto} needs a credential of the system account, to ask the servers`, {
-      hint: `Give ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
+    throw new RelightError("USAGE", `${Flag.auto} requires system account credentials`, {
+      hint: `Pass ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
     });
   }
   const ledger = await openLedger(flags.ledger, first.system ?? first.account?.connection);
   if (auto && ledger.path === null) {
-    throw new RelightError("USAGE", `${Flag.auto} needs a cluster, and this server belongs to none`);
+    throw new RelightError("USAGE", `${Flag.auto} requires a cluster, but the server is standalone`);
   }
   tellNewLedger(ledger, printNotice);
   await onEvent({ kind: "begun" });
@@ -139,11 +141,15 @@ async function watchAsTyped(
 
 function validate({ interval, auto, ledger }: WatchFlags): void {
   if (interval < 1_000) {
-    throw new RelightError("USAGE", `${Flag.interval} must be at least 1s`, { hint: "Every probe asks every server." });
+    throw new RelightError("USAGE", `${Flag.interval} must be at least 1s`, {
+      hint: "Use a longer interval. Each probe queries every server.",
+    });
   }
   if (auto && ledger === false) {
-    throw new RelightError("USAGE", `${Flag.auto} needs a ledger, so it cannot be used with ${Flag.noLedger}`, {
-      hint: "Only the ledger knows what a stream with one replica held when its server died.",
+    throw new RelightError("USAGE", `${Flag.auto} cannot be used with ${Flag.noLedger}`, {
+      hint:
+        `Omit ${Flag.noLedger}. Automatic recovery needs the cluster ledger to check the backups of single-replica ` +
+        "streams.",
     });
   }
 }

@@ -18,21 +18,21 @@ interface Flags {
 export function registerDrillCluster(parent: Command): void {
   const command = parent
     .command("cluster")
-    .summary("lose a server of a test cluster, recover everything, and compare")
+    .summary("simulate a server failure and recovery on a test cluster")
     .description(
-      "Rehearses the loss of a disk on three nats-servers, on this machine's loopback and in a temporary directory. It fills\n" +
-        "streams with consumers, backs them up, kills a server, deletes its disk and starts it again under the same name. Then it\n" +
-        "recovers as `relight cluster apply --if-exists merge` does, and compares every message and consumer with those before.\n\n" +
-        `With ${Flag.nodes} 4 the server stays down: it is removed from the cluster, and a spare with a new name replaces it. With 5 or\n` +
-        "6, there is also a stream with five replicas.\n\n" +
-        "The drill changes nothing else, needs no running server, and takes about a minute. Exit code 0: everything came back;\n" +
-        "15: something did not.",
+      "Simulate a disk failure on a temporary three-server cluster on localhost. The drill creates streams and " +
+        "consumers, backs them up, kills one server, wipes its data and restarts it under the same name. It then " +
+        "runs the equivalent of `relight cluster apply --if-exists merge` and checks every message and consumer " +
+        `against the state before the failure.\n\nWith ${Flag.nodes} 4, the failed server is removed from the ` +
+        "cluster and replaced by a spare server. With 5 or 6 nodes, the drill also includes a stream with five " +
+        "replicas.\n\nThe drill takes about a minute. It does not require or affect any existing server.\n\nExit " +
+        "codes: 0 drill passed, 15 drill failed.",
     )
     .addOption(flagOption("serverVersion"))
     .addOption(flagOption("nodes"))
     .addOption(flagOption("keep"))
-    .addOption(progressOption("has no effect: this command always prints lines"))
-    .addOption(jsonOption("one JSON document on stdout, at the end"))
+    .addOption(progressOption("no effect (this command always prints log lines)"))
+    .addOption(jsonOption("print the final report as JSON"))
     .addHelpText(
       "after",
       "\nExamples:\n" +

@@ -43,24 +43,22 @@ export function registerDrillRestore(parent: Command): void {
       .command("restore")
       .argument("[snapshot]", "", snapshotName, "latest")
       .argument("[streams...]", "", streamInRepository)
-      .summary("restore a repository into a test server, and compare everything")
+      .summary("test a restore on a temporary server and verify the result")
       .description(
-        "Starts a nats-server on this machine's loopback and in a temporary directory, and restores the streams of a snapshot into\n" +
-          "it. It kills the server, starts it again, and compares every message and consumer with the backup. The repository keeps the\n" +
-          "report: see `relight drill list`. It changes nothing else, and needs no running server.\n" +
-          "Of a stream that does not fit into the space, it restores the newest part, and verifies the rest by reading it.\n" +
-          "With --all-accounts it rehearses the restore of the whole site, accounts included. Give it the keys that you keep for a\n" +
-          "disaster, and it proves that they are enough. It never connects to your servers.",
+        "Restore a snapshot to a temporary nats-server on localhost, kill and restart the server, and compare " +
+          "every message and consumer with the backup. The report is saved in the repository (see `relight drill " +
+          "list`). The drill changes nothing else and never connects to your servers.\n\nIf a stream exceeds the " +
+          "available disk space, only its newest messages are restored. The older messages are verified by reading " +
+          "them from the repository.\n\nWith --all-accounts, the drill restores the whole site, including accounts. " +
+          "Pass your disaster recovery keys to confirm that they are sufficient.",
       ),
   )
-    .addOption(flagOption("serverVersion", "version of nats-server, fetched if it is missing (default: the backup's)"))
-    .addOption(
-      flagOption("liftMaxAge", "drill a restore with --lift-max-age, which keeps messages that are older than max_age"),
-    )
+    .addOption(flagOption("serverVersion", "nats-server version, downloaded if needed (default: same as the backup)"))
+    .addOption(flagOption("liftMaxAge", "test a restore with --lift-max-age, which keeps messages older than max_age"))
     .addOption(flagOption("maxSpace"))
     .addOption(shardOption("drill"))
-    .addOption(progressOption("has no effect: this command always prints lines"))
-    .addOption(jsonOption("one JSON document on stdout, at the end"))
+    .addOption(progressOption("no effect (this command always prints log lines)"))
+    .addOption(jsonOption("print the final report as JSON"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -68,8 +66,8 @@ export function registerDrillRestore(parent: Command): void {
         "  relight drill restore latest ORDERS --server-version 2.12 -r /backups/nats\n" +
         "  relight drill restore --all-accounts --system-creds sys.creds \\\n" +
         "    --signing-keys ./keys -r /backups/nats\n" +
-        "\nExit codes: 0 everything came back, 15 something did not, 12 wrong password or a write-only key, 10 no repository,\n" +
-        "3 some backups have expired, 130 cancelled.\n",
+        "\nExit codes: 0 drill passed, 3 some backups have expired, 10 repository not found, 12 wrong password or\n" +
+        "write-only key, 15 drill failed, 130 cancelled.\n",
     );
   addSiteOptions(command, "on-request").action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
     const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
@@ -120,8 +118,8 @@ async function drill(
     maxBytes: flags.maxSpace,
     shard: flags.shard,
     onUnreported: ({ message }) => {
-      const hint = "The result below holds, but `relight drill list` and the web UI will not show this drill.";
-      printNotice({ text: `the report was not stored: ${message}`, hint });
+      const hint = "The result is valid, but the drill will not appear in `relight drill list` or the web UI.";
+      printNotice({ text: `failed to save the drill report: ${message}`, hint });
     },
     onExpired: (skipped) => {
       expired = skipped.filter((stream) => isInShard(stream, flags.shard));
@@ -135,7 +133,7 @@ async function drill(
 
 export function registerDrillList(parent: Command): void {
   const command = addRepositoryOptions(
-    parent.command("list").summary("show when each stream of a repository was last proven to restore"),
+    parent.command("list").summary("show when each stream was last restore-tested"),
   ).addOption(jsonOption());
   command.addHelpText("after", examples("drill list -r /backups/nats"));
   command.action((flags: RepositoryFlags) =>
@@ -154,7 +152,7 @@ export function registerDrillList(parent: Command): void {
             proven?.serverVersion ?? "",
             failed ? `FAILED ${minute(failed.time)}` : "",
           ]);
-          printText(renderTable(["Stream", "Last proven (UTC)", "Messages", "Restored in", "Server", ""], rows));
+          printText(renderTable(["Stream", "Last passed (UTC)", "Messages", "Restore time", "Server", ""], rows));
         },
         json: (histories) => printJson(drillHistoryJson(histories)),
       },
@@ -165,7 +163,7 @@ export function registerDrillList(parent: Command): void {
 function restoredCells({ messages, restoreSeconds, partial }: DrilledStream): readonly string[] {
   if (!partial) return [groupDigits(messages), formatSeconds(restoreSeconds)];
   const all = groupDigits(messages + partial.read.messages);
-  return [`${groupDigits(messages)} of ${all}`, `${formatSeconds(partial.estimatedSeconds)} (estimate for all)`];
+  return [`${groupDigits(messages)} of ${all}`, `${formatSeconds(partial.estimatedSeconds)} (estimated total)`];
 }
 
 const minute = (time: Date): string => time.toISOString().slice(0, 16).replace("T", " ");
@@ -174,17 +172,17 @@ export function registerDrillVerifyReport(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("verify-report")
-      .argument("<signature>", "as the report has it")
-      .summary("check the signature of a printed report, and show what it has to say")
+      .argument("<signature>", "signature printed on the report")
+      .summary("verify the signature of a drill report")
       .description(
-        "Finds the drill that a signature belongs to, and shows its result, so that it can be compared with the paper. Without the\n" +
-          "repository's key nobody can make a signature.",
+        "Verify the signature of a drill report and show the stored result for comparison with your copy. A valid " +
+          "signature can only be created with the repository key.",
       ),
-  ).addOption(jsonOption("the document that the drill itself had with --json"));
+  ).addOption(jsonOption("print the original drill report as JSON"));
   command.addHelpText(
     "after",
-    `${examples("drill verify-report 5f1c9a02-0d6b7e9c41f2a8835be07c1d94f6a2e3")}\n` +
-      "Exit codes: 0 the signature is right, 13 it is wrong or its report is gone, 12 wrong password, 10 no repository.\n",
+    `${examples("drill verify-report 5f1c9a02-0d6b7e9c41f2a8835be07c1d94f6a2e3")}\nExit codes: 0 valid signature, ` +
+      "10 repository not found, 12 wrong password, 13 invalid signature or report not found.\n",
   );
   command.action((signature: string, flags: RepositoryFlags) =>
     performCommand(command, {
@@ -198,14 +196,16 @@ export function registerDrillVerifyReport(parent: Command): void {
           const { drillDocument } = await import("../../web/server/documents/drills-document.ts");
           const { at, passed, serverVersion, messages, totalMs, results } = drillDocument(signed);
           const time = `${at.slice(0, 16).replace("T", " ")} UTC`;
-          const took = `${formatSeconds(totalMs / 1_000)}, on nats-server ${serverVersion}`;
+          const took = `${formatSeconds(totalMs / 1_000)} (nats-server ${serverVersion})`;
           printText(
-            "The signature is right. The report has to say:\n\n" +
-              `${time}: ${passed ? passedText(signed.report.streams) : "not everything came back"}, ` +
-              `${countText(results.length, "stream")} with ${countText(messages, "message")} in ${took}\n\n`,
+            "The signature is valid. Your copy should match this stored report:\n\n" +
+              `Time:     ${time}\n` +
+              `Result:   ${passed ? passedText(signed.report.streams) : "drill failed"}\n` +
+              `Streams:  ${groupDigits(results.length)} (${countText(messages, "message")})\n` +
+              `Duration: ${took}\n\n`,
           );
           const rows = results.map((one) => [one.stream, groupDigits(one.messages), one.text]);
-          printText(renderTable(["Stream", "Messages", "Compared with the backup"], rows));
+          printText(renderTable(["Stream", "Messages", "Result"], rows));
         },
         json: ({ report }) => printJson(restoreDrillJson(report)),
       },

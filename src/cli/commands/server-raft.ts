@@ -21,36 +21,37 @@ export function registerServerRaft(parent: Command): void {
   const raft = parent
     .command("raft")
     .aliases(["cluster", "r"])
-    .description("change the meta group, which decides where streams are placed");
+    .description("manage the members of the JetStream meta group");
   const command = raft
     .command("peer-remove <server>")
     .aliases(["rm", "pr"])
-    .summary("remove a server that will not come back, so that the cluster replaces its replicas")
+    .summary("permanently remove a failed server from the cluster")
     .description(
-      "Removes a server for good, by its name or peer id: only then does the cluster replace its replicas. Relight refuses while\n" +
-        "the server answers, while a stream is below its quorum, when no backup has a stream whose last copy is on it, and when no\n" +
-        "other server can take a replica. Afterwards it waits until every group that the server was in is complete again. To\n" +
-        "recover everything that was lost with a server, use relight cluster apply.",
+      "Permanently remove a server by name or peer ID, so that the cluster can replace its replicas. The removal " +
+        "is rejected if the server is still responding, a stream has no quorum, the server has the last replica of a " +
+        "stream with no backup, or no other server can take a replica. Relight then waits for all affected Raft " +
+        "groups to recover.\n\nTo also restore the streams that were lost with the server, use `relight cluster " +
+        "apply`.",
     )
     .addOption(flagOption("backups"))
     .addOption(flagOption("allowLoss"))
-    .addOption(flagOption("withoutSpare", "remove the server even if streams have fewer replicas then"))
-    .addOption(flagOption("forceServer", "remove the server in spite of all reasons against it; repeat its name"))
+    .addOption(flagOption("withoutSpare", "remove the server even if this leaves streams under-replicated"))
+    .addOption(flagOption("forceServer", "override the safety checks (the value must be the server name)"))
     .addOption(yesOption())
-    .addOption(dryRunOption("say what would happen to its streams and what is against it; change nothing"));
+    .addOption(dryRunOption("show the affected streams and failed safety checks without making changes"));
   addChangeOutputOptions(addRepositorySource(command)).addHelpText(
     "after",
     "\nExamples:\n" +
       "  relight server raft peer-remove n3 --system-context sys --dry-run\n" +
       "  relight server raft peer-remove n3 --system-context sys --backups ./all\n" +
-      "\nExit codes: 0 removed and verified, or it was no member; 3 refused or declined, or removed and something is left to do;\n" +
-      "1 failed; 11 a recovery of this cluster is running; 130 cancelled.\n",
+      "\nExit codes: 0 server removed or not a member, 1 failed, 3 rejected, declined or manual action required,\n" +
+      "11 another recovery is running, 130 cancelled.\n",
   );
   addSiteOptions(addClusterOptions(command)).action((server: string, flags: RemoveFlags) =>
     performChange(command, flags, {
       server,
-      asksBefore: "a server is removed",
-      noCluster: "there is none to remove a server from",
+      asksBefore: "removing a server",
+      noCluster: "remove a peer",
       connection: systemOf,
       change: async ({ connection, session, request, confirm, options }) => {
         const { removeServer } = await import("../../cluster/change/remove-server.ts");
@@ -69,7 +70,7 @@ export function registerServerRaft(parent: Command): void {
 
 function systemOf({ system }: ClusterSession): NatsConnection {
   if (system) return system;
-  throw new RelightError("USAGE", "only the system account may remove a server, and no credential of it was given", {
-    hint: `Give ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
+  throw new RelightError("USAGE", "removing a server requires system account credentials", {
+    hint: `Pass ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
   });
 }

@@ -16,14 +16,14 @@ interface StreamChangeFlags extends ChangeFlags {
 }
 
 const exitCodes =
-  "\nExit codes: 0 done and verified, or nothing to do; 3 refused or declined, and nothing was changed; 1 failed; 11 a recovery of\n" +
-  "this cluster is running; 130 cancelled.\n";
+  "\nExit codes: 0 success or nothing to do, 1 failed, 3 rejected or declined (no changes made), 11 another " +
+  "recovery is running, 130 cancelled.\n";
 
 /**
  * The commands of `nats stream cluster` that change a stream's group, with checks before and verification after each.
  */
 export function registerStreamCluster(parent: Command): void {
-  const cluster = parent.command("cluster").alias("c").description("change a stream's replicas and its leader");
+  const cluster = parent.command("cluster").alias("c").description("manage the replicas and leader of a stream");
   registerPeerRemove(cluster);
   registerStepDown(cluster);
   registerMove(cluster);
@@ -35,11 +35,11 @@ function registerPeerRemove(parent: Command): void {
     .argument("<stream>", "", shownName)
     .argument("<server>")
     .alias("pr")
-    .summary("replace a stream's replica on a server by one on another server")
+    .summary("remove a stream replica and replace it on another server")
     .description(
-      "Removes a server's replica of a stream, so that another server gets one. Relight refuses to remove the only replica, or one\n" +
-        "that the quorum needs. It also refuses while no other server can take the replica, while the stream is being changed, and\n" +
-        "when its replicas differ. Afterwards it waits until all replicas are current.",
+      "Remove a stream replica from a server and wait for its replacement on another server to catch up. The " +
+        "removal is rejected if the replica is the only one or is required for quorum, no other server can take it, " +
+        "another change to the stream is in progress, or the replicas have diverged.",
     )
     .addOption(flagOption("forceServer"))
     .addOption(yesOption());
@@ -60,10 +60,10 @@ function registerStepDown(parent: Command): void {
     .command("step-down")
     .argument("<stream>", "", shownName)
     .aliases(["stepdown", "sd", "elect", "down", "d"])
-    .summary("give a stream another leader")
+    .summary("elect a new leader for a stream")
     .description(
-      "Makes the leader of a stream step down, and waits until another replica is the leader. It needs no credential of the system\n" +
-        "account. With nats-server 2.11 and newer you can choose the new leader.",
+      "Make the stream leader step down, and wait for a new leader to be elected. System account credentials are " +
+        "not required. On nats-server 2.11 or later, use --preferred to choose the new leader.",
     )
     .addOption(flagOption("preferred"));
   addChangeOptions(command).addHelpText(
@@ -79,11 +79,11 @@ function registerMove(parent: Command): void {
   const command = parent
     .command("move")
     .argument("<stream>", "", shownName)
-    .summary("move a stream's replica from a running server to another one")
+    .summary("move a stream replica off a running server")
     .description(
-      "Moves a replica with all its messages and consumers from a running server to another one. Use it to empty a server before you\n" +
-        "replace it; it works for streams with one replica too. The meta leader chooses the new server among those that the\n" +
-        "stream's placement allows.",
+      "Move a stream replica, including its messages and consumers, off a running server. Use this to drain a " +
+        "server before replacing it. Single-replica streams are supported. The meta leader chooses the destination " +
+        "according to the stream's placement rules.",
     )
     .addOption(flagOption("from").makeOptionMandatory());
   addChangeOptions(command).addHelpText(
@@ -96,7 +96,7 @@ function registerMove(parent: Command): void {
 }
 
 function addChangeOptions(command: Command): Command {
-  command.addOption(dryRunOption("say what it would do and what is against it; change nothing"));
+  command.addOption(dryRunOption("show the change and failed safety checks without applying it"));
   return addConnectionOptions(addSystemOptions(addChangeOutputOptions(command)));
 }
 
@@ -104,8 +104,8 @@ async function changeStream(command: Command, flags: ChangeFlags, change: Stream
   const removes = change.verb === "peer-remove";
   await performChange(command, flags, {
     server: removes ? change.server : undefined,
-    asksBefore: removes ? "a replica is deleted" : undefined,
-    noCluster: "a stream has one replica there",
+    asksBefore: removes ? "deleting a replica" : undefined,
+    noCluster: "change replicas or leaders",
     connection: accountOf,
     change: async ({ connection, session, request, confirm, options }) => {
       const operation = await import("../../cluster/change/change-stream.ts");
@@ -126,5 +126,5 @@ async function changeStream(command: Command, flags: ChangeFlags, change: Stream
 
 function accountOf({ session }: ClusterSession): Session {
   if (session) return session;
-  throw new RelightError("AUTH_FAILED", "a stream can be changed only with a user of its own account");
+  throw new RelightError("AUTH_FAILED", "changing a stream requires credentials for the stream's account");
 }

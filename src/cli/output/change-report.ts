@@ -8,7 +8,7 @@ const ends = {
   nothing: ["ok", "green", ExitCode.ok],
   planned: ["ok", "green", ExitCode.ok],
   refused: ["REFUSED", "yellow", ExitCode.incomplete],
-  declined: ["NOT DONE", "yellow", ExitCode.incomplete],
+  declined: ["DECLINED", "yellow", ExitCode.incomplete],
   failed: ["FAILED", "red", ExitCode.failed],
   cancelled: ["CANCELLED", "yellow", ExitCode.cancelled],
 } as const satisfies Readonly<Record<ChangeOutcome["status"], readonly [mark: string, color: string, ExitCode]>>;
@@ -23,15 +23,15 @@ export function renderChange(outcome: ChangeOutcome, color: boolean): string {
   const [mark, markColor] = ends[status];
   const lines = [`${paint(markColor, mark, color)}  ${readableTimes(summary)}`];
   if (step && (status === "planned" || status === "refused")) {
-    if (status === "planned") lines.push(`     Risk:  ${step.risk}`);
-    lines.push(...step.evidence.map((text) => `     Seen:  ${readableTimes(text)}`));
+    if (status === "planned") lines.push(`     Risk:     ${step.risk}`);
+    lines.push(...step.evidence.map((text) => `     Evidence: ${readableTimes(text)}`));
   }
   if (status !== "nothing" && blockers.length > 0) {
-    lines.push("", forced ? "Done in spite of:" : "Reasons against it:");
+    lines.push("", forced ? "Overridden safety checks:" : "Failed safety checks:");
     for (const { text, hint } of blockers) lines.push(`  - ${readableTimes(text)}`, `    ${readableTimes(hint)}`);
   }
   if (record?.error) lines.push(`     ${record.error.hint}`);
-  if (left.length > 0) lines.push("", "Left to be done:", ...left.map((text) => `  - ${readableTimes(text)}`));
-  if (audit !== null) lines.push("", `What was done is in ${audit}.`);
+  if (left.length > 0) lines.push("", "Action required:", ...left.map((text) => `  - ${readableTimes(text)}`));
+  if (audit !== null) lines.push("", `Audit log: ${audit}`);
   return `${lines.join("\n")}\n`;
 }

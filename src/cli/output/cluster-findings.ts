@@ -2,7 +2,7 @@ import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { Flag } from "../../hints/flag.ts";
-import { countText, readableTimes } from "../../text/text.ts";
+import { capitalized, countText, readableTimes } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
@@ -21,16 +21,16 @@ export function renderFindings(examination: Examination, notSeen: readonly Blind
     return count === 0
       ? ""
       : severity === "info"
-        ? `${count} for information`
+        ? `${count} informational`
         : countText(count, severity === "critical" ? "critical finding" : "warning");
   });
-  const found = counts.filter((part) => part !== "").join(", ") || "nothing found";
+  const found = counts.filter((part) => part !== "").join(", ") || "No problems found";
   lines.push(
-    `${found}; ${countText(passed.length, "check")} passed: ${passed.map(({ id }) => id).join(" ") || "none"}.`,
+    `${found}. ${countText(passed.length, "check")} passed: ${passed.map(({ id }) => id).join(" ") || "none"}.`,
   );
   for (const why of new Set(skipped.map((check) => check.why))) {
     const checks = skipped.filter((check) => check.why === why);
-    lines.push(`Not checked: ${checks.map(({ id, title }) => `${id} ${title}`).join("; ")}: ${why}.`);
+    lines.push(`Skipped (${why}): ${checks.map(({ id, title }) => `${id} ${title}`).join("; ")}.`);
   }
   lines.push(...notSeenLines(notSeen));
   return `${lines.join("\n")}\n`;
@@ -41,7 +41,7 @@ function renderFinding({ id, severity, title, evidence, hint }: Finding, color: 
   return [
     `${paint(colors[severity], marks[severity], color)} ${id}: ${title}`,
     ...evidence.slice(0, shownLines).map((line) => `    ${readableTimes(line)}`),
-    ...(rest > 0 ? [`    and ${rest} more (${Flag.json} has all)`] : []),
+    ...(rest > 0 ? [`    and ${rest} more (use ${Flag.json} to list all)`] : []),
     // An undo needs the connection that was typed here.
     `  Hint: ${id === "D19" ? suggest(hint) : hint}`,
   ];
@@ -49,5 +49,7 @@ function renderFinding({ id, severity, title, evidence, hint }: Finding, color: 
 
 /** A line for each thing that could not be seen, with its hint. */
 export function notSeenLines(spots: readonly BlindSpot[]): readonly string[] {
-  return spots.map(({ what, hint, detail }) => `Not seen: ${what}${detail ? ` (${detail})` : ""}. To see it, ${hint}.`);
+  return spots.map(
+    ({ what, hint, detail }) => `Not checked: ${what}${detail ? ` (${detail})` : ""}. ${capitalized(hint)}.`,
+  );
 }

@@ -10,7 +10,7 @@ import {
 } from "../../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { Flag } from "../../hints/flag.ts";
-import { countText, groupDigits } from "../../text/text.ts";
+import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import type { StatusView } from "./cluster-status.ts";
@@ -35,17 +35,22 @@ export function renderVerified(
   const lines: string[] = [];
   const sorted = [...streams].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
   const listed = view.all || streams.length <= shortList ? sorted : sorted.filter((one) => one.verdict !== "proven");
-  for (const stream of listed) lines.push(...renderStream(stream, view));
+  const sharedReasons = groupSharedReasons(listed);
+  for (const stream of listed) {
+    const isShared = sharedReasons.get(stream.reason)?.includes(stream);
+    lines.push(...renderStream(isShared ? { ...stream, reason: "not verified" } : stream, view));
+  }
   const hidden = streams.length - listed.length;
-  if (hidden > 0)
-    lines.push(
-      `and ${countText(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (${Flag.all} lists them)`,
-    );
+  if (hidden > 0) lines.push(`${countText(hidden, "healthy stream")} not shown (use ${Flag.all} to list all)`);
   if (lines.length > 0) lines.push("");
+  for (const [reason, group] of sharedReasons) {
+    const names = shortCommaList(group.map(({ account, stream }) => `${account} > ${stream}`));
+    lines.push(`Not verified: ${names}`, `  Reason: ${reason}`, "");
+  }
   for (const stream of streams) {
     const steps = repairSteps(stream, clusterState, flags);
     if (steps.length === 0) continue;
-    lines.push(`What to do about ${stream.account} > ${stream.stream}:`);
+    lines.push(`To repair ${stream.account} > ${stream.stream}:`);
     lines.push(...steps.map((step, index) => `  ${index + 1}. ${step}`), "");
   }
   lines.push(conclusion(verdict, deep, streams));
@@ -53,17 +58,25 @@ export function renderVerified(
   return `${lines.join("\n")}\n`;
 }
 
+/** The unverified streams that have their reason in common with another one, by reason. */
+function groupSharedReasons(streams: readonly VerifiedStream[]): ReadonlyMap<string, readonly VerifiedStream[]> {
+  const unverified = streams.filter(({ verdict }) => verdict === "unproven");
+  return new Map([...Map.groupBy(unverified, ({ reason }) => reason)].filter(([, group]) => group.length > 1));
+}
+
 function conclusion(verdict: Verdict, deep: boolean, streams: readonly VerifiedStream[]): string {
   const count = (wanted: Verdict): number => streams.filter((stream) => stream.verdict === wanted).length;
   const parts = [
     count("damaged") > 0 ? `${countText(count("damaged"), "stream")} damaged` : "",
-    count("unproven") > 0 ? `${countText(count("unproven"), "stream")} not proven` : "",
-    count("proven") > 0 ? `${countText(count("proven"), "stream")} ${deep ? "proven" : "with equal counters"}` : "",
+    count("unproven") > 0 ? `${countText(count("unproven"), "stream")} not verified` : "",
+    count("proven") > 0
+      ? `${countText(count("proven"), "stream")} ${deep ? "verified" : "with matching counters"}`
+      : "",
   ].filter((part) => part !== "");
-  if (parts.length === 0) return "There are no streams.";
+  if (parts.length === 0) return "No streams found.";
   const summary = parts.join(", ");
   if (deep || verdict === "damaged") return `${summary}.`;
-  return `${summary}. Counters do not prove content: ${Flag.deep} reads it.`;
+  return `${summary}. Message contents were not compared (use ${Flag.deep}).`;
 }
 
 function renderStream(stream: VerifiedStream, view: StatusView): readonly string[] {
@@ -80,20 +93,20 @@ function renderStream(stream: VerifiedStream, view: StatusView): readonly string
 }
 
 function scope({ sampled, firstSeq, lastSeq }: NonNullable<VerifiedStream["content"]>): string {
-  return sampled ? "read as a sample" : `(${groupDigits(firstSeq)} to ${groupDigits(lastSeq)}) read`;
+  return sampled ? "sampled" : `(sequences ${groupDigits(firstSeq)} to ${groupDigits(lastSeq)}) read`;
 }
 
 function renderReplica(replica: VerifiedReplica, { leader }: VerifiedStream, view: StatusView): readonly string[] {
   const { server, verdict, counted, read, counters, notRead } = replica;
   const facts = [
-    counted === null ? "reports no counters" : `counts ${countText(counted.messages, "message")}`,
-    read === null ? "" : `delivers ${groupDigits(read)}`,
+    counted === null ? "no counters reported" : `${countText(counted.messages, "message")} reported`,
+    read === null ? "" : `${groupDigits(read)} read`,
     server === leader ? "leader" : "",
   ].filter((fact) => fact !== "");
   const ranges = [
-    ["cannot be read", replica.unreadable],
+    ["unreadable", replica.unreadable],
     ["missing", replica.missing],
-    ["different from the other replicas", replica.unlike],
+    ["mismatched", replica.unlike],
   ] as const;
   return [
     `  ${mark(verdict, view)}  ${server}  ${facts.join(", ")}`,
@@ -109,7 +122,7 @@ function runsText(runs: readonly SequenceRun[]): string {
   });
   const rest =
     runs.length > shownRanges
-      ? ` and ${countText(runs.length - shownRanges, "more range")} (${Flag.json} has all)`
+      ? ` and ${countText(runs.length - shownRanges, "more range")} (use ${Flag.json} to list all)`
       : "";
   const count = sequencesIn(runs);
   return count === 1

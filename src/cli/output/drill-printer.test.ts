@@ -46,31 +46,32 @@ describe("the output of a drill", () => {
   it("says what was lost, and which messages came after the backup", () => {
     assert.equal(
       printed(loss),
-      "\nLose n2\n  n2 is killed, and its disk is gone\n  AUDIT had its only replica there\n  ORDERS has 2 replicas left\n" +
-        "  200 more messages, which no backup has, are published to ORDERS\n" +
-        "  the cluster notices after 10 s that n2 is down\n",
+      "\nSimulating the failure of n2\n  Killed n2 and wiped its data\n  AUDIT lost its only replica\n" +
+        "  ORDERS has 2 replicas left\n" +
+        "  Published 200 more messages to ORDERS (not backed up)\n" +
+        "  The cluster detected the failure of n2 after 10 s\n",
     );
   });
 
   it("says which streams need a backup when the server returns empty, and names the command", () => {
     assert.equal(
       after({ kind: "restarted", server: "n2", seconds: 2.5, waitMs: 12_000 }),
-      "\nStart n2 again, empty and under the same name\n  n2 is a healthy member again after 2.5 s\n" +
-        "  ORDERS is copied from its other replicas\n  AUDIT needs its backup\n" +
-        "\nRecover with: relight cluster apply --if-exists merge\n  Relight looks at the cluster twice, 12 s apart\n",
+      "\nRestarting n2 with an empty store\n  n2 rejoined the cluster after 2.5 s\n" +
+        "  ORDERS is recovering from its other replicas\n  AUDIT must be restored from its backup\n" +
+        "\nRecovering with: relight cluster apply --if-exists merge\n  Probing the cluster twice, 12 s apart\n",
     );
   });
 
   it("names the other command when the server stays down", () => {
     assert.equal(
       after({ kind: "declared-gone", server: "n2", waitMs: 12_000 }),
-      "\nRecover with: relight cluster apply --gone n2\n  Relight looks at the cluster twice, 12 s apart\n",
+      "\nRecovering with: relight cluster apply --gone n2\n  Probing the cluster twice, 12 s apart\n",
     );
   });
 
   it("ends with the time it took when everything came back", () => {
     const text = printed([], report);
-    assert.match(text, /^\nNothing was lost: 5,197 messages\.\nRecovery took 9\.6 s, the whole drill 42 s\.\n$/);
+    assert.match(text, /^\nDrill passed: verified 5,197 messages .*\nRecovery time: 9\.6 s .*42 s\)\n$/);
   });
 
   it("names a failed step with its reason, what is left, what differs, and where to look", () => {
@@ -93,8 +94,8 @@ describe("the output of a drill", () => {
       { ...report, whole: false, passed: false, streams: [failed] },
     );
     assert.match(text, /✗ restore APP\/AUDIT +1\.0 s {2}no room/);
-    assert.match(text, /FAILED after 12 s\. This is left:\n {4}AUDIT is not back/);
-    assert.match(text, /✗ AUDIT +differs\n {6}missing: 1 message \(sequence 3\)/);
-    assert.match(text, /THE DRILL FAILED, after 42 s: not everything came back as it was\.\nRun it with --keep/);
+    assert.match(text, /FAILED after 12 s\. Unresolved problems:\n {4}AUDIT is not back/);
+    assert.match(text, /✗ AUDIT +FAILED\n {6}missing: 1 message \(sequence 3\)/);
+    assert.match(text, /Drill failed after 42 s: .*\nRerun with --keep/);
   });
 });

@@ -4,6 +4,8 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
+import { comparisonLines } from "./drill-comparison.ts";
+import { sharedNoteLines } from "./recovery-notes.ts";
 
 /** Prints a drill while it runs. */
 export class DrillPrinter {
@@ -21,29 +23,30 @@ export class DrillPrinter {
     switch (event.kind) {
       case "started":
         this.#out.line(
-          `A cluster of ${event.servers.length} nats-servers ${event.version} on loopback: ${event.servers.join(", ")}`,
+          `Started a test cluster on localhost: ${event.servers.join(", ")} (nats-server ${event.version})`,
         );
         return;
       case "loaded":
-        this.#out.begin("Load it");
+        this.#out.begin("Creating test streams");
         this.#out.line(
           `  ${event.stream.padEnd(8)}  R${event.replicas}  ${groupDigits(event.messages).padStart(5)} messages, ` +
             `${countText(event.consumers, "consumer")}, on ${[...event.homes].sort().join(", ")}`,
         );
         return;
       case "spare":
-        this.#out.line(`  ${event.server} joins as a spare`);
+        this.#out.line(`  Added spare server ${event.server}`);
         return;
       case "backed-up":
-        this.#out.begin("Back it up");
+        this.#out.begin("Backing up");
         this.#out.line(
-          `  ${countText(event.streams, "stream")}, ${formatBytes(event.bytes)}, read back and proven, in ${formatSeconds(event.seconds)}`,
+          `  Backed up and verified ${countText(event.streams, "stream")} (${formatBytes(event.bytes)}) in ` +
+            `${formatSeconds(event.seconds)}`,
         );
         return;
       case "killed":
         this.#lost = event.lost;
-        this.#out.begin(`Lose ${event.server}`);
-        this.#out.line(`  ${event.server} is killed, and its disk is gone`);
+        this.#out.begin(`Simulating the failure of ${event.server}`);
+        this.#out.line(`  Killed ${event.server} and wiped its data`);
         for (const text of lossLines(event.lost)) this.#out.line(`  ${text}`);
         return;
       case "written":
@@ -52,15 +55,17 @@ export class DrillPrinter {
         return;
       case "missed":
         this.#out.line(
-          `  ${countText(this.#messages, "more message")}, which no backup has, are published to ${nameList(this.#written)}`,
+          `  Published ${countText(this.#messages, "more message")} to ${nameList(this.#written)} (not backed up)`,
         );
-        this.#out.line(`  the cluster notices after ${formatSeconds(event.seconds)} that ${event.server} is down`);
+        this.#out.line(`  The cluster detected the failure of ${event.server} after ${formatSeconds(event.seconds)}`);
         return;
       case "restarted":
-        this.#out.begin(`Start ${event.server} again, empty and under the same name`);
-        this.#out.line(`  ${event.server} is a healthy member again after ${formatSeconds(event.seconds)}`);
+        this.#out.begin(`Restarting ${event.server} with an empty store`);
+        this.#out.line(`  ${event.server} rejoined the cluster after ${formatSeconds(event.seconds)}`);
         for (const { stream, left } of this.#lost) {
-          this.#out.line(`  ${stream} ${left === 0 ? "needs its backup" : "is copied from its other replicas"}`);
+          this.#out.line(
+            `  ${stream} ${left === 0 ? "must be restored from its backup" : "is recovering from its other replicas"}`,
+          );
         }
         this.#beginRecovery(shellCommand`relight cluster apply --if-exists merge`, event.waitMs);
         return;
@@ -71,34 +76,36 @@ export class DrillPrinter {
         this.#step(event.step);
         return;
       case "recovered":
-        if (event.whole) this.#out.line("  all replicas are current and verified");
+        if (event.whole) this.#out.line("  All replicas are current and verified");
         else {
-          this.#out.line(`  ${this.#out.bold("FAILED")} after ${formatSeconds(event.seconds)}. This is left:`);
+          this.#out.line(`  ${this.#out.bold("FAILED")} after ${formatSeconds(event.seconds)}. Unresolved problems:`);
           for (const text of event.left) this.#out.line(`    ${text}`);
         }
         return;
       case "compared":
-        this.#out.begin("Compare every message and every consumer");
-        this.#out.comparison(event.comparison);
+        this.#out.begin("Verifying messages and consumers");
+        for (const line of comparisonLines(event.comparison)) this.#out.line(line);
         return;
     }
   }
 
   end({ passed, seconds, directory, streams }: DrillReport): void {
     const total = formatSeconds(seconds.total);
+    const notes = streams.flatMap(({ stream, notes }) => notes.map((text) => ({ stream, text })));
+    if (notes.length > 0) this.#out.line(["", ...sharedNoteLines("Note", notes)].join("\n"));
     this.#out.line("");
     if (passed) {
       const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
-      this.#out.line(this.#out.bold(`Nothing was lost: ${countText(messages, "message")}.`));
-      this.#out.line(`Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`);
-    } else this.#out.line(this.#out.bold(`THE DRILL FAILED, after ${total}: not everything came back as it was.`));
-    if (directory !== null) this.#out.line(`Kept: ${directory}`);
-    else if (!passed) this.#out.line(`Run it with ${Flag.keep} to look at the servers' stores and logs.`);
+      this.#out.line(this.#out.bold(`Drill passed: verified ${countText(messages, "message")} with no data loss.`));
+      this.#out.line(`Recovery time: ${formatSeconds(seconds.recovery)} (total drill time: ${total})`);
+    } else this.#out.line(this.#out.bold(`Drill failed after ${total}: the cluster was not fully recovered.`));
+    if (directory !== null) this.#out.line(`Drill files: ${directory}`);
+    else if (!passed) this.#out.line(`Rerun with ${Flag.keep} to inspect the server data and logs.`);
   }
 
   #beginRecovery(command: string, waitMs: number): void {
-    this.#out.begin(`Recover with: ${command}`);
-    this.#out.line(`  Relight looks at the cluster twice, ${formatSeconds(waitMs / 1000)} apart`);
+    this.#out.begin(`Recovering with: ${command}`);
+    this.#out.line(`  Probing the cluster twice, ${formatSeconds(waitMs / 1000)} apart`);
   }
 
   #step({ kind, id, why, state, seconds }: DrillStep): void {
@@ -112,16 +119,16 @@ export class DrillPrinter {
 
 /** Short reasons for the usual steps; those in the plan are longer. */
 const shortReasons: Readonly<Record<string, string>> = {
-  "peer-remove": "the spare takes its replicas",
-  "delete-stub": "the cluster had created it again, empty",
-  restore: "restored from the backup and read back",
+  "peer-remove": "replicas reassigned to the spare server",
+  "delete-stub": "empty placeholder stream deleted",
+  restore: "restored from backup and verified",
 };
 
 function lossLines(lost: readonly LostReplica[]): readonly string[] {
   const only = lost.filter(({ left }) => left === 0).map(({ stream }) => stream);
   const others = lost.filter(({ left }) => left > 0);
   return [
-    ...only.map((stream) => `${stream} had its only replica there`),
+    ...only.map((stream) => `${stream} lost its only replica`),
     ...others.map(({ stream, left }) => `${stream} has ${countText(left, "replica")} left`),
   ];
 }

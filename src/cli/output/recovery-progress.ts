@@ -9,6 +9,7 @@ import { visibleText } from "../../text/visible-text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
 import { printText, terminalText, terminalWidth } from "./print-text.ts";
+import { type StreamNote, sharedNoteLines } from "./recovery-notes.ts";
 import { shownNames } from "./shown-names.ts";
 import { situationLine } from "./situation-line.ts";
 import { stepName } from "./step-names.ts";
@@ -30,6 +31,9 @@ export class RecoveryProgress implements Disposable {
   #lastLog = Number.NEGATIVE_INFINITY;
   #planShown = false;
   readonly #knownSteps = new Set<string>();
+  readonly #printedWarnings = new Set<string>();
+  /** Warnings that were already printed for another stream. They are listed together at the end. */
+  readonly #repeatedWarnings: StreamNote[] = [];
 
   constructor(target: NodeJS.WriteStream, redraw: boolean, clock = systemClock) {
     this.#clock = clock;
@@ -40,16 +44,16 @@ export class RecoveryProgress implements Disposable {
   take(event: RecoveryEvent): void {
     switch (event.kind) {
       case "looking":
-        if (event.waitMs > 1_000) this.#line(`looking again in ${Math.ceil(event.waitMs / 1000)} s`);
+        if (event.waitMs > 1_000) this.#line(`probing again in ${Math.ceil(event.waitMs / 1000)} s`);
         return;
       case "reading-backups":
-        this.#line(`reading ${countText(event.count, "unproven backup")} (${formatBytes(event.bytes)})`);
+        this.#line(`verifying ${countText(event.count, "backup")} (${formatBytes(event.bytes)})`);
         return;
       case "waiting": {
         const { step, giveUpMs } = event;
         if (step.until === null && step.verify.giveUpMs <= shortWaitMs && !this.#redraws) return;
         const limit = `up to ${formatSeconds(Math.ceil(giveUpMs / 1000))}`;
-        const until = step.until === null ? limit : `until ${timeOfDay(step.until)}, ${limit}`;
+        const until = step.until === null ? limit : `until ${timeOfDay(step.until)} (${limit})`;
         this.#line(`waiting ${until}: ${readableTimes(step.why)}`);
         return;
       }
@@ -63,13 +67,13 @@ export class RecoveryProgress implements Disposable {
         );
         return;
       case "changed":
-        this.#line(`looking again: ${event.changes.join("; ")}`);
+        this.#line(`cluster state changed, probing again: ${event.changes.join("; ")}`);
         return;
       case "notice":
         this.#line(event.text);
         return;
       case "warning":
-        this.#line(`WARNING: ${event.text}`);
+        this.#warn(event);
         return;
       case "step-ended": {
         const { state, seconds, error } = event.step;
@@ -82,7 +86,7 @@ export class RecoveryProgress implements Disposable {
         const newSteps = event.plan.steps.filter(isNew);
         for (const { id } of event.plan.steps) this.#knownSteps.add(id);
         // The first plan with more than a wait is printed by itself, see `planPrinter`.
-        if (this.#planShown && newSteps.length > 0) this.#line(`now planned: ${listSteps(newSteps)}`);
+        if (this.#planShown && newSteps.length > 0) this.#line(`added to the plan: ${listSteps(newSteps)}`);
         this.#planShown ||= event.plan.outlook !== "wait";
         return;
       }
@@ -97,6 +101,16 @@ export class RecoveryProgress implements Disposable {
 
   [Symbol.dispose](): void {
     this.clear();
+    for (const line of sharedNoteLines("WARNING", this.#repeatedWarnings.splice(0))) this.#line(line);
+  }
+
+  #warn({ text, note }: Extract<RecoveryEvent, { kind: "warning" }>): void {
+    if (note && this.#printedWarnings.has(note.text)) {
+      this.#repeatedWarnings.push(note);
+      return;
+    }
+    if (note) this.#printedWarnings.add(note.text);
+    this.#line(`WARNING: ${text}`);
   }
 
   #line(text: string): void {

@@ -18,11 +18,14 @@ describe("the result of a recovery as text", () => {
     ];
     const step = { kind: "restore", state: "done", target: { account: "APP", stream: "W" }, arguments: {}, evidence };
     const text = rendered({ ...step, arguments: { takenAt: "2027-01-01T00:00:00Z" } } as unknown as StepRecord);
-    assert.match(text, /is back as of .*\n +Source: account APP, cluster west\n +Target: account APP, cluster east\n/);
+    assert.match(
+      text,
+      /Restored APP\/W .*\n +Source: account APP, cluster west\n +Target: account APP, cluster east\n/,
+    );
   });
 
   it("names the backups that it made, as nothing else may be left", () => {
-    const place = /^Backups that were made are in \/state\/prod\.backups\.$/m;
+    const place = /^New backups: \/state\/prod\.backups$/m;
     assert.match(rendered({ kind: "salvage", state: "done" }), place);
     assert.match(rendered({ kind: "back-up-first", state: "done" }), place);
     assert.doesNotMatch(rendered({ kind: "salvage", state: "failed" }, { kind: "peer-remove", state: "done" }), place);

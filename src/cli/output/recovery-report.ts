@@ -1,17 +1,18 @@
-import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
+import { type RecoveryOutcome, type StepRecord, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { Flag, flagDeclarations } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { isAddressLine } from "../../restore/plan/stream-address.ts";
-import { readableTimes, timeText } from "../../text/text.ts";
+import { countText, readableTimes, timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
+import { sharedNoteLines } from "./recovery-notes.ts";
 import { decisionLines, targetOf } from "./step-names.ts";
 
 const marks = {
   whole: ["ok", "green"],
   recovered: ["ok", "green"],
-  left: ["LEFT", "yellow"],
+  left: ["INCOMPLETE", "yellow"],
   failed: ["FAILED", "red"],
   cancelled: ["CANCELLED", "yellow"],
 } as const;
@@ -26,19 +27,10 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
   const done = steps.filter(({ state }) => state === "done");
   const [mark, markColor] = marks[status];
   const lines = [`${paint(markColor, mark, color)}  ${summary}`];
-  lines.push(...failureLines(outcome));
-  for (const step of done.filter(({ kind }) => kind === "restore").slice(0, shownStreams)) {
-    const { takenAt, lastSeq } = step.arguments;
-    lines.push(`    ${targetOf(step)} is back as of ${timeText(takenAt ?? "")}, up to sequence ${lastSeq}`);
-    lines.push(...step.evidence.filter(isAddressLine).map((line) => `      ${line}`));
-  }
-  for (const step of done.filter(({ kind }) => ["restore", "restore-consumers", "delete-stub"].includes(kind))) {
-    const warnings = step.evidence.filter((text) => text.startsWith(warningMark));
-    lines.push(...warnings.map((text) => `Note: ${targetOf(step)}: ${text.slice(warningMark.length)}`));
-  }
+  lines.push(...failureLines(outcome), ...restoredLines(done), ...noteLines(done));
   // With steps, the plan and its notes were printed before.
   if (steps.length === 0) for (const note of plan?.notes ?? []) lines.push(`Note: ${readableTimes(note)}`);
-  if (left.length > 0) lines.push("", "Left for a person:");
+  if (left.length > 0) lines.push("", "Action required:");
   for (const [index, { text, hint }] of left.entries()) {
     if (text !== left[index - 1]?.text) lines.push(`  - ${readableTimes(text)}`);
     // A hint that several have in common is printed after the last of them.
@@ -46,11 +38,43 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
   }
   lines.push(...decisionLines(blockerCodes(outcome)), "");
   if (done.some(({ kind }) => makesBackup.has(kind))) {
-    lines.push(`Backups that were made are in ${recoveryPlaces(ledger).newBackups}.`);
+    lines.push(`New backups: ${recoveryPlaces(ledger).newBackups}`);
   }
-  if (steps.length > 0) lines.push(`What was done is in ${audit}.`);
-  lines.push(`Remembered in ${ledger}.`);
+  if (steps.length > 0) lines.push(`Audit log: ${audit}`);
+  lines.push(`Cluster ledger: ${ledger}`);
   return `${lines.join("\n")}\n`;
+}
+
+/** One line for each restored stream. Streams with the same source and target share the lines that name them. */
+function restoredLines(done: readonly StepRecord[]): readonly string[] {
+  const restores = done.filter(({ kind }) => kind === "restore");
+  const addressLines = ({ evidence }: StepRecord): readonly string[] => evidence.filter(isAddressLine);
+  const groups = Map.groupBy(restores.slice(0, shownStreams), (step) => addressLines(step).join("\n"));
+  const lines = [...groups.values()].flatMap((group) => [
+    ...group.map(restoredLine),
+    ...group
+      .slice(0, 1)
+      .flatMap(addressLines)
+      .map((line) => `      ${line}`),
+  ]);
+  const hidden = restores.length - shownStreams;
+  return hidden > 0 ? [...lines, `    and ${countText(hidden, "more stream")} (see the audit log)`] : lines;
+}
+
+function restoredLine(step: StepRecord): string {
+  const { takenAt, lastSeq } = step.arguments;
+  return `    Restored ${targetOf(step)} to ${timeText(takenAt ?? "")} (sequence ${lastSeq})`;
+}
+
+function noteLines(done: readonly StepRecord[]): readonly string[] {
+  const notes = done
+    .filter(({ kind }) => ["restore", "restore-consumers", "delete-stub"].includes(kind))
+    .flatMap((step) =>
+      step.evidence
+        .filter((text) => text.startsWith(warningMark))
+        .map((text) => ({ stream: targetOf(step), text: text.slice(warningMark.length) })),
+    );
+  return sharedNoteLines("Note", notes);
 }
 
 /** The summary contains the message of a single failure, but only the names of several. */

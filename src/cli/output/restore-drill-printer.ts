@@ -1,55 +1,69 @@
 import { partialText, wholeSeconds } from "../../maintenance/overview/partial-drills.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { type Clock, systemClock } from "../../system/clock.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
+import { comparisonLines } from "./drill-comparison.ts";
 import { printText, useColor } from "./print-text.ts";
+import { type StreamNote, sharedNoteLines } from "./recovery-notes.ts";
 
-/** Prints a restore drill while it runs. */
+const progressEveryMs = 10_000;
+
+/** Prints a restore drill while it runs: one line for each stream, then the notes and a summary. */
 export class RestoreDrillPrinter {
-  readonly #out = new Chapters(printText, useColor());
+  readonly #out: Chapters;
+  readonly #clock: Clock;
+  readonly #notes: StreamNote[] = [];
   #servers = 1;
+  #streams = 0;
+  #restored = 0;
+  #lastProgress = 0;
+
+  constructor(write: (text: string) => void = printText, clock = systemClock) {
+    this.#out = new Chapters(write, useColor());
+    this.#clock = clock;
+  }
 
   take(event: RestoreDrillEvent): void {
     switch (event.kind) {
       case "planned":
-        this.#out.line(`${countText(event.streams, "stream")} with ${countText(event.messages, "message")}`);
+        this.#streams = event.streams;
         this.#out.line(
-          `This takes up to ${formatBytes(event.bytes)} in ${event.directory}, until the end of the drill.`,
+          `Testing the restore of ${countText(event.streams, "stream")} (${countText(event.messages, "message")})`,
         );
+        this.#out.line(`Temporary disk space: up to ${formatBytes(event.bytes)} in ${event.directory}`);
         if (event.rounds > 1)
-          this.#out.line(
-            `The streams do not fit together, so there are ${event.rounds} rounds, each with an empty server.`,
-          );
+          this.#out.line(`Not enough space for all streams at once. The drill will run in ${event.rounds} rounds.`);
         return;
       case "preparing":
         this.#out.line(event.text);
         return;
       case "started":
+        this.#lastProgress = this.#clock.monotonic();
         this.#servers = event.servers ?? 1;
         this.#out.begin(
-          `Restore into ${this.#servers === 1 ? "a nats-server" : `${this.#servers} nats-servers`} ${event.version} on loopback`,
+          `Restoring to ${this.#servers === 1 ? "a test server" : `${this.#servers} test servers`} on localhost ` +
+            `(nats-server ${event.version})`,
         );
         return;
       case "restored":
-        this.#out.line(
-          `  ${event.stream.padEnd(10)}  ${countText(event.messages, "message")} in ${formatSeconds(event.seconds)}`,
-        );
+        this.#restored += 1;
+        this.#logProgress(`Restored ${this.#restored} of ${countText(this.#streams, "stream")}`);
         return;
       case "read":
-        this.#out.line(
-          `  ${event.stream.padEnd(10)}  does not fit: ${countText(event.messages, "older message")} only read, in ${formatSeconds(event.seconds)}`,
-        );
+        this.#logProgress(`Verified ${countText(event.messages, "older message")} in ${event.stream}`);
         return;
       case "restarted":
         this.#out.begin(
-          this.#servers === 1 ? "Kill the server, and start it again" : "Kill the servers, and start them again",
+          this.#servers === 1 ? "Killing and restarting the server" : "Killing and restarting the servers",
         );
-        this.#out.line(`  ${this.#servers === 1 ? "it" : "they"} had recovered after ${formatSeconds(event.seconds)}`);
+        this.#out.line(`  Restarted in ${formatSeconds(event.seconds)}`);
         return;
       case "compared":
-        this.#out.begin("Compare every message and every consumer with the backup");
-        this.#out.comparison(event.comparison);
+        this.#out.begin("Comparing messages and consumers with the backup");
+        for (const line of comparisonLines(event.comparison)) this.#out.line(line);
+        this.#notes.push(...event.comparison.notes.map((text) => ({ stream: event.comparison.stream, text })));
         return;
     }
   }
@@ -57,27 +71,32 @@ export class RestoreDrillPrinter {
   end({ passed, streams, site, seconds }: RestoreDrillReport): void {
     const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
     const failed = streams.filter(({ differences }) => differences.length > 0).length;
-    this.#list("What is wrong with the site", site?.differences);
-    this.#list("What this drill has not proven", site?.unproven);
+    if (this.#notes.length > 0) this.#out.line(["", ...sharedNoteLines("Note", this.#notes)].join("\n"));
+    this.#list("Site restore errors", site?.differences);
+    this.#list("Not tested by this drill", site?.unproven);
     this.#out.line("");
-    const accounts = site?.accounts
-      ? `${countText(site.accounts, "account")}, ${countText(streams.length, "stream")}, `
-      : "";
+    const accounts = site?.accounts ? ` in ${countText(site.accounts, "account")}` : "";
     const what =
       failed > 0
-        ? `${failed} of ${countText(streams.length, "stream")} did not come back as they were`
-        : "part of the site would not come back";
+        ? `${failed} of ${countText(streams.length, "stream")} could not be restored correctly`
+        : "the site could not be fully restored";
     const partial = partialText(streams);
     const headline = passed
-      ? `${partial ? "The restored messages" : "Everything"} came back: ${accounts}${countText(messages, "message")}.`
-      : `THE DRILL FAILED: ${what}.`;
+      ? `Drill passed: restored ${countText(streams.length, "stream")}${accounts} (${countText(messages, "message")}).`
+      : `Drill failed: ${what}.`;
     this.#out.line(this.#out.bold(headline));
     if (partial) this.#out.line(`${partial}.`);
     this.#out.line(
-      `The restore took ${formatSeconds(seconds.restore)}, the whole drill ${formatSeconds(seconds.total)}.`,
+      `Restore time: ${formatSeconds(seconds.restore)} (total drill time: ${formatSeconds(seconds.total)})`,
     );
     const estimate = streams.reduce((sum, one) => sum + wholeSeconds(one) - one.restoreSeconds, seconds.restore);
-    if (partial) this.#out.line(`A restore of all messages takes an estimated ${formatSeconds(estimate)}.`);
+    if (partial) this.#out.line(`Estimated time for a full restore: ${formatSeconds(estimate)}`);
+  }
+
+  #logProgress(text: string): void {
+    if (this.#clock.monotonic() - this.#lastProgress < progressEveryMs) return;
+    this.#lastProgress = this.#clock.monotonic();
+    this.#out.line(`  ${text}`);
   }
 
   #list(heading: string, texts: readonly string[] = []): void {

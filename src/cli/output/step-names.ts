@@ -11,7 +11,7 @@ export function targetOf({ id, kind, target: { server, account, stream, consumer
 }
 
 /** Plans call a decision of the operator "ask". */
-export const verbOf = ({ kind }: Pick<PlanStep, "kind">): string => (kind === "ask" ? "decide on" : kind);
+export const verbOf = ({ kind }: Pick<PlanStep, "kind">): string => (kind === "ask" ? "review" : kind);
 
 /** A step in a few words: "peer-remove n2", "decide on APP/ORDERS". */
 export const stepName = (step: NamedStep): string => `${verbOf(step)} ${targetOf(step)}`;
@@ -21,20 +21,20 @@ const decisions: readonly (readonly [codes: RegExp, flag: string, effect: string
   [
     /^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/,
     `${Flag.backups} <dir>`,
-    "restore from this backup",
+    "restore from a backup directory",
   ],
   [
     /^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/,
     `${Flag.allowLoss} ACCOUNT/STREAM`,
-    "accept the loss",
+    "accept the data loss",
   ],
   [/^add-node$/, Flag.withoutSpare, "accept fewer replicas"],
-  [/^inventory-unseen$/, `${Flag.accountContext} <name>`, "look into a further account"],
-  [/^inventory-unseen$/, `${Flag.accountCreds} <file>`, "the same, with a credentials file"],
-  [/^inventory-unseen$/, `${Flag.allowLoss} 'ACCOUNT/*'`, "accept the loss of all its streams"],
-  [/^(may-come-back|meta-quorum)$/, `${Flag.gone} <server>`, "the server will not come back"],
+  [/^inventory-unseen$/, `${Flag.accountContext} <name>`, "add another account by context"],
+  [/^inventory-unseen$/, `${Flag.accountCreds} <file>`, "add another account by credentials file"],
+  [/^inventory-unseen$/, `${Flag.allowLoss} 'ACCOUNT/*'`, "accept data loss for the whole account"],
+  [/^(may-come-back|meta-quorum)$/, `${Flag.gone} <server>`, "declare the server permanently lost"],
   [/^(on-purpose|written-since)$/, `${Flag.restore} ACCOUNT/STREAM`, "restore the stream"],
-  [/^(on-purpose|written-since)$/, `${Flag.accept} ACCOUNT/STREAM`, "the stream is right as it is"],
+  [/^(on-purpose|written-since)$/, `${Flag.accept} ACCOUNT/STREAM`, "accept the stream's current state"],
 ];
 
 /** The flags that give the decisions these blockers ask for. */
@@ -49,5 +49,5 @@ export function decisionLines(codes: ReadonlySet<string>): readonly string[] {
   const flags = decisionFlags(codes);
   const width = Math.max(0, ...flags.map(([flag]) => flag.length));
   const lines = flags.map(([flag, effect]) => `    ${flag.padEnd(width)}  ${effect}`);
-  return lines.length === 0 ? [] : ["  Flags that decide it:", ...lines];
+  return lines.length === 0 ? [] : ["  Options:", ...lines];
 }

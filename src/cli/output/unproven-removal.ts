@@ -7,23 +7,25 @@ import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
 const reasonTexts: Readonly<Record<UnprovenRemoval["reason"], string>> = {
-  delivered: "The missing jobs may have been finished, or purged after their delivery.",
-  limits: "The stream's limits may have removed the missing jobs.",
-  "consumers-changed": "A consumer was deleted, changed or reset, so its deliveries cannot be counted.",
-  "no-consumers": "The queue had no consumer whose deliveries could be counted.",
-  restored: "The queue was restored, and workers may have finished the missing jobs since.",
+  delivered: "The missing messages may have been acknowledged, or purged after delivery.",
+  limits: "The missing messages may have been removed by the stream's limits.",
+  "consumers-changed": "Deliveries cannot be counted because a consumer was deleted, changed or reset.",
+  "no-consumers": "Deliveries cannot be counted because the work queue had no suitable consumer.",
+  restored: "The missing messages may have been acknowledged after the work queue was restored.",
 };
 
 /** Shows the operator what they need to choose a time themselves. `stream`: what a command has to call the queue. */
 export function printUnprovenRemoval(stream: string, { reason, backup, backlog, restoredAt }: UnprovenRemoval): void {
   const again = restoredAt ? " again" : "";
-  if (restoredAt) printText(`\n${stream} was already restored at ${timeText(restoredAt)}. That undo is complete.`);
-  printText(`\nCannot tell whether ${stream} was purged${again}. Nothing was changed.\n${reasonTexts[reason]}\n\n`);
+  if (restoredAt) printText(`\n${stream} was already restored at ${timeText(restoredAt)}.`);
+  printText(
+    `\nCannot determine whether ${stream} was purged${again}. No changes were made.\n${reasonTexts[reason]}\n\n`,
+  );
   const rows = backlog.map(({ time, messages }) => [timeText(time), groupDigits(messages)]);
   printText(renderTable(["Backup", "Messages"], rows));
   const advice =
-    (restoredAt ? "Stop here unless it was purged a second time, after that restore.\n" : "") +
-    "If it was purged, choose the last time before the purge. Jobs that were finished\n" +
-    "after that time will run again. The backlog fell most after this one:";
+    (restoredAt ? "No action is needed unless the stream was purged again after that restore.\n" : "") +
+    "To undo a purge, choose the last backup before it. Messages acknowledged after\n" +
+    "that backup will be redelivered. To use the backup before the largest drop, run:";
   printText(suggest(hintWith`\n${advice}\n  ${suggested`relight undo ${stream} --at ${backup}`}\n`));
 }

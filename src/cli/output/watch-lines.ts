@@ -41,30 +41,33 @@ export class WatchLines {
         return event.changes.map(changeLine);
       case "proposed": {
         const lines = proposalLines(event.proposal, this.#view);
-        const nothing = this.#proposed && lines.length === 0 ? ["there is nothing left to do"] : [];
+        const nothing = this.#proposed && lines.length === 0 ? ["no further action is needed"] : [];
         this.#proposed = lines.length > 0;
         return [...lines.map((line, index) => (index === 0 ? `proposed: ${line}` : `          ${line}`)), ...nothing];
       }
       case "lost":
-        return [`LOST  the cluster cannot be seen: ${event.reason}; trying again`];
+        return [`LOST  cluster unreachable, retrying: ${event.reason}`];
       case "back":
-        return [`ok    the cluster can be seen again, after ${formatSeconds(event.seconds)}`];
+        return [`ok    reconnected to the cluster after ${formatSeconds(event.seconds)}`];
       case "acting":
-        return [`ACTS  replacing the server by itself: all conditions of ${Flag.auto} are met`];
+        return [`AUTO  replacing the failed server (all conditions for ${Flag.auto} are met)`];
       case "recovery":
         return this.#recovery(event.event);
       case "acted":
         return [
-          `${event.outcome.status === "recovered" ? "ok    " : "LEFT  "}${event.outcome.summary}`,
-          ...event.outcome.left.flatMap(({ text, hint }) => [`      left: ${readableTimes(text)}`, `        ${hint}`]),
-          `      What was done is in ${event.outcome.audit}.`,
+          `${event.outcome.status === "recovered" ? "ok    " : "WARN  "}${event.outcome.summary}`,
+          ...event.outcome.left.flatMap(({ text, hint }) => [
+            `      Action required: ${readableTimes(text)}`,
+            `        ${hint}`,
+          ]),
+          `      Audit log: ${event.outcome.audit}`,
           ...lossLines(event.outcome.lossReport),
         ];
       case "stood-down":
         this.#view = { ...this.#view, auto: false };
         return [
-          `STOP  ${event.reason}: the watch only proposes from now on, until it is started again`,
-          "      See the state with relight cluster plan",
+          `STOP  automatic recovery is disabled until the watch is restarted: ${event.reason}`,
+          "      Show the remaining steps: relight cluster plan",
         ];
       case "trouble":
         return [`relight: ${event.text}`, `   hint: ${event.hint}`];
@@ -75,10 +78,8 @@ export class WatchLines {
     if (this.#started) return [];
     this.#started = true;
     const what = `${countText(status.servers.length, "server")}, ${countText(status.streams.length, "stream")}`;
-    const healthy = status.light === "green" ? "; all is well" : "";
-    return [
-      `watching ${what}${healthy}${this.#view.auto ? "; replaces a dead server by itself when that is safe" : ""}`,
-    ];
+    const healthy = status.light === "green" ? " (healthy)" : "";
+    return [`watching ${what}${healthy}${this.#view.auto ? "; automatic server replacement is enabled" : ""}`];
   }
 
   #recovery(event: Extract<WatchEvent, { kind: "recovery" }>["event"]): readonly string[] {
@@ -96,7 +97,7 @@ export class WatchLines {
         this.#lastProgress = this.#clock.monotonic();
         return [`      ${event.step.kind} ${targetOf(event.step)}: ${event.text}`];
       case "changed":
-        return [`      looking again: ${event.changes.join("; ")}`];
+        return [`      cluster state changed, probing again: ${event.changes.join("; ")}`];
       case "notice":
         return [`      ${event.text}`];
       case "warning":

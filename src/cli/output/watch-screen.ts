@@ -25,7 +25,7 @@ interface Frame {
   readonly proposal: readonly string[];
 }
 
-const lostLine = (why: string): string => `LOST: ${why}; trying again. This was seen last:`;
+const lostLine = (why: string): string => `Cluster unreachable, retrying: ${why}. Last known state:`;
 
 /** The part of a terminal that a screen needs. */
 export interface ScreenTarget {
@@ -40,7 +40,7 @@ export class WatchScreen implements Disposable {
   readonly #options: WatchScreenOptions;
   #events: readonly string[] = [];
   /** Makes the frame for a width, as the terminal can be resized at any time. */
-  #frame: (width: number) => Frame = () => ({ state: ["Looking at the cluster ..."], proposal: [] });
+  #frame: (width: number) => Frame = () => ({ state: ["Probing the cluster ..."], proposal: [] });
   #lost: string | null = null;
 
   constructor(target: ScreenTarget, options: WatchScreenOptions) {
@@ -74,13 +74,15 @@ export class WatchScreen implements Disposable {
     const { system, standalone } = clusterState.later.sight;
     const lines = proposal === null ? [] : proposalLines(proposal, view);
     const none = !isKnown(system)
-      ? "Proposed: nothing, as a plan needs the system account."
+      ? "No plan available (requires system account credentials)."
       : proposal === null && !standalone
-        ? "Proposed: nothing yet; a plan needs a second probe after 12 s."
-        : "Proposed: nothing.";
+        ? "No plan yet (waiting 12 s for a second probe)."
+        : "No actions proposed.";
     const proposed = [
       ...(lines.length === 0 ? [none] : ["Proposed:", ...lines.map((line) => `  ${line}`)]),
-      `Looks again every ${formatSeconds(intervalMs / 1000)}${view.auto ? ", and replaces a dead server by itself when that is safe" : ""}; Ctrl-C ends it.`,
+      "Refreshing every " +
+        `${formatSeconds(intervalMs / 1000)}.${view.auto ? " Automatic server replacement is enabled." : ""} Press ` +
+        "Ctrl-C to exit.",
     ];
     return { state: this.#lost === null ? state : [lostLine(this.#lost), "", ...state], proposal: proposed };
   }

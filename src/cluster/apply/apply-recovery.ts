@@ -47,14 +47,14 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const { system } = session;
   const { words, accept } = withKeys(request, session);
   if (!system) {
-    throw new RelightError("USAGE", "a recovery needs a credential of the system account, to ask the servers", {
-      hint: `Give ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
+    throw new RelightError("USAGE", "cluster recovery requires system account credentials", {
+      hint: `Pass ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
     });
   }
   const { path: ledger, before } = await openLedger(request.ledger, system, request.repository);
   if (ledger === null) {
-    throw new RelightError("USAGE", "this server belongs to no cluster, so it has no ledger", {
-      hint: `If you still want to recover something here, name a ledger with ${Flag.ledger}.`,
+    throw new RelightError("USAGE", "no default ledger exists because the server is not part of a cluster", {
+      hint: `To recover a standalone server, specify a ledger file with ${Flag.ledger}.`,
     });
   }
   const probe = await observeCluster({ ...observersOf(session), ledger: before, signal, clock });

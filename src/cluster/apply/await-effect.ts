@@ -52,7 +52,7 @@ export async function awaitEffect(
     const { lacks, probes: needed, copying } = judgeStep(step, before, view);
     earlier = later;
     row = lacks.length === 0 ? row + 1 : 0;
-    if (row >= needed) return [`${text}: seen after ${((clock.monotonic() - began) / 1000).toFixed(1)} s`];
+    if (row >= needed) return [`verified after ${((clock.monotonic() - began) / 1000).toFixed(1)} s: ${text}`];
     const now = lacks.length === 0 ? "" : shortTextList(lacks, shown);
     if (now !== lacked) {
       lacked = now;
@@ -68,7 +68,8 @@ export async function awaitEffect(
     if (lacks.length > 0 && (stuckMs > timeoutMs || tooLong)) {
       throw new RelightError(
         "STEP_UNVERIFIED",
-        `${step.id} could not be verified: no progress for ${Math.round(stuckMs / 1000)} s (${shortTextList(lacks, shown)})`,
+        `failed to verify step ${step.id}: no progress for ${Math.round(stuckMs / 1000)} s ` +
+          `(${shortTextList(lacks, shown)})`,
         {
           context: { step: step.id, lacks },
         },

@@ -31,7 +31,7 @@ function checkServers({ gone, drain }: OperatorWords, { probe, ledger }: KnownNa
   const members = isKnown(probe.meta) ? knownOr(probe.meta.peers, []) : [];
   const servers = [...probe.servers, ...members, ...(ledger?.servers ?? [])];
   refuseUnknown({ [Flag.gone]: gone, [Flag.drain]: drain }, (word) => servers.some((server) => isMeant(word, server)), {
-    message: (names) => `no server ${names} is known in this cluster`,
+    message: (names) => `server ${names} not found in this cluster`,
     // The peer id stands for a server without a name.
     hint: `Known servers: ${nameList([...new Set(servers.map(({ name, peer }) => name ?? peer))].sort())}.`,
   });
@@ -42,7 +42,7 @@ function checkCluster({ cluster }: OperatorWords, { probe }: KnownNames): void {
   const running = probe.servers.filter(({ answers }) => answers === true);
   const clusters = new Set(running.flatMap((server) => knownOr(server.cluster, null) ?? []));
   refuseUnknown({ [Flag.cluster]: [cluster] }, (name) => clusters.has(name), {
-    message: (name) => `no running server is in cluster ${name}`,
+    message: (name) => `no running servers found in cluster ${name}`,
     hint: `Clusters with running servers: ${nameList([...clusters].sort())}.`,
   });
 }
@@ -64,8 +64,8 @@ function checkStreams({ released, restore }: OperatorWords, { probe, ledger, inB
     return accounts.some(({ name, inventory }) => name === account && !isKnown(inventory));
   };
   refuseUnknown({ [Flag.allowLoss]: released, [Flag.restore]: restore }, exists, {
-    message: (unknown) => `no stream ${unknown} is known here, nor in a backup`,
-    hint: `Name streams as the plan does: ACCOUNT/STREAM. The accounts are ${nameList([...names].sort())}.`,
+    message: (unknown) => `stream ${unknown} not found in the cluster or in any backup`,
+    hint: `Specify streams as ACCOUNT/STREAM. Known accounts: ${nameList([...names].sort())}.`,
   });
 }
 

@@ -47,9 +47,7 @@ export async function findBackups(paths: readonly string[], repository?: Reposit
     refused.push(...failures);
     for (const stored of streams) {
       if (stored.manifest?.edit !== undefined) {
-        refused.push(
-          `${stored.path} (${stored.stream}): it was made from another backup and may lack some of its data`,
-        );
+        refused.push(`${stored.path} (${stored.stream}): the backup is an edited copy and may be incomplete`);
         continue;
       }
       const found = await describeBackup(stored);
@@ -74,7 +72,7 @@ async function storedIn(
       streams: streams.flatMap(({ data }) => (data ? [data] : [])),
       failures: streams
         .filter(({ data }) => data === undefined)
-        .map(({ stream }) => `${path} (${stream}): it has only the configuration, and no messages`),
+        .map(({ stream }) => `${path} (${stream}): the backup contains only the configuration, not the messages`),
     };
   }
   const { streams, failures } = await readAccountBackup(path);

@@ -81,7 +81,7 @@ export async function findInRepository(
   for (const [key, { takenAt, vanishedAt }] of expired) {
     const usedAt = lastBackups.get(key)?.takenAt ?? "";
     const isLastBackup = vanishedAt === null && !saved.has(key) && usedAt < takenAt;
-    if (isLastBackup) refused.push(`${address} (${key}): the backup of ${takenAt} has expired`);
+    if (isLastBackup) refused.push(`${address} (${key}): the backup from ${takenAt} has expired`);
   }
   const states = await latestStates(repository, lastBackups, { areLast: saved.size + holders.size === 0 });
   const entries = [...states.values()].map(({ entry }) => entry);

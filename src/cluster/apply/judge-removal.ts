@@ -15,10 +15,11 @@ export function judgeRemoval({ target }: PlanStep, before: View, now: View): rea
   const { server, peer } = target;
   if (server === null) return [];
   const lacks: string[] = [];
-  if (now.meta.kind !== "led") return [now.meta.why || "no server leads the meta group"];
+  if (now.meta.kind !== "led") return [now.meta.why || "the meta group has no leader"];
   const health = now.servers.get(server);
   const back = health?.kind === "alive" || health?.kind === "starting" || health?.kind === "disabled";
-  if (health?.member) lacks.push(back ? `${server} is back and is a member again` : `${server} is still a member`);
+  if (health?.member)
+    lacks.push(back ? `${server} has rejoined the meta group` : `${server} is still a member of the meta group`);
   const given = new Set(
     before.streams
       .filter((stream) => stream.kind === "lost" || stream.kind === "unplaced" || isGivenUp(before, stream))
@@ -30,7 +31,7 @@ export function judgeRemoval({ target }: PlanStep, before: View, now: View): rea
     // If another server of the stream died meanwhile, waiting does not help. The next plan deals with it.
     const struck = stream.dead.some((name) => isAnswering(before, name));
     if (stream.peers.some((one) => one.name === server || one.peer === peer))
-      lacks.push(`${stream.key} still has the peer ${server}`);
+      lacks.push(`${server} is still a peer of ${stream.key}`);
     else if (had.has(stream.key)) {
       lacks.push(...(struck ? lessThanBefore(stream, before) : streamLacks(stream, before, now)));
     }
@@ -45,10 +46,13 @@ function streamLacks(stream: StreamHealth, before: View, now: View): readonly st
   if (leader === null && dead.length > 0) return [];
   if (leader === null) return [`${key} has no leader`];
   const lacks: string[] = [...lessThanBefore(stream, before)];
-  if (moving) lacks.push(`${key} is changing${seen?.desired ? `: ${seen.desired.description}` : ""}`);
+  if (moving) lacks.push(`${key} is being reconfigured${seen?.desired ? `: ${seen.desired.description}` : ""}`);
   for (const { name, standing } of peers) {
     if (alive.includes(name ?? "") && isKnown(standing) && !keepsUp(standing)) {
-      lacks.push(`${name} of ${key} is ${standing.lag > 0 ? `${standing.lag} entries behind` : "not current yet"}`);
+      lacks.push(
+        `the replica of ${key} on ${name} is ` +
+          `${standing.lag > 0 ? `${standing.lag} entries behind` : "still catching up"}`,
+      );
     }
   }
   const size = group?.length ?? 0;
@@ -67,7 +71,7 @@ function consumerLacks({ key, seen, leader }: StreamHealth, server: string, stru
   return knownOr(seen.consumers, []).flatMap((consumer) => {
     const name = `consumer ${key} > ${consumer.name}`;
     const peers = knownOr(consumer.peers, []);
-    if (peers.some((peer) => peer.name === server)) return [`${name} still has the peer ${server}`];
+    if (peers.some((peer) => peer.name === server)) return [`${server} is still a peer of ${name}`];
     if (struck) return [];
     // A consumer that does not answer has no known leader either. The next plan deals with it.
     return isKnown(consumer.leader) && consumer.leader === null && consumer.durable === true
@@ -80,5 +84,5 @@ function consumerLacks({ key, seen, leader }: StreamHealth, server: string, stru
 export function lessThanBefore({ key, state }: StreamHealth, before: View): readonly string[] {
   const was = before.streams.find((one) => one.key === key)?.state?.lastSeq ?? null;
   if (was === null || state === null || state.lastSeq >= was) return [];
-  return [`${key} ends at sequence ${state.lastSeq}, but ended at ${was} before`];
+  return [`the last sequence of ${key} dropped from ${was} to ${state.lastSeq}`];
 }

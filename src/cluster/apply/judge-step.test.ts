@@ -44,13 +44,18 @@ describe("the effect of a removal", () => {
   });
 
   it("is incomplete while the server is a member or a stream's peer", () => {
-    assert.deepEqual(lacks(removal, dead, dead), ["n3 is still a member", "APP/ORDERS still has the peer n3"]);
+    assert.deepEqual(lacks(removal, dead, dead), [
+      "n3 is still a member of the meta group",
+      "n3 is still a peer of APP/ORDERS",
+    ]);
   });
 
   it("is incomplete while a new replica is catching up, a stream has no leader, or a possible replica is missing", () => {
     const orders = (...args: Parameters<typeof replicated>) =>
       lacks(removal, dead, { ...healed, streams: [replicated(...args)] });
-    assert.deepEqual(orders("ORDERS", ["+n1", "+n2", "~n4"], "n1"), ["n4 of APP/ORDERS is 30 entries behind"]);
+    assert.deepEqual(orders("ORDERS", ["+n1", "+n2", "~n4"], "n1"), [
+      "the replica of APP/ORDERS on n4 is 30 entries behind",
+    ]);
     assert.deepEqual(orders("ORDERS", ["+n1", "+n2", "+n4"], null), ["APP/ORDERS has no leader"]);
     assert.deepEqual(orders("ORDERS", ["+n1", "+n2"], "n1", { wanted: 3 }), ["APP/ORDERS has 2 of 3 peers"]);
     assert.deepEqual(
@@ -70,12 +75,12 @@ describe("the effect of a removal", () => {
     };
     assert.deepEqual(lacks(removal, dead, now("n1")), []);
     assert.deepEqual(lacks(removal, dead, now(null)), []);
-    assert.deepEqual(lacks(removal, dead, now("n1", 0)), ["APP/ORDERS ends at sequence 0, but ended at 500 before"]);
+    assert.deepEqual(lacks(removal, dead, now("n1", 0)), ["the last sequence of APP/ORDERS dropped from 500 to 0"]);
   });
 
   it("CA-02: is incomplete if a stream holds less than before, because an empty replica may have won", () => {
     const now = { ...healed, streams: [replicated("ORDERS", ["+n1", "+n2", "+n4"], "n4", { lastSeq: 0 })] };
-    assert.deepEqual(lacks(removal, dead, now), ["APP/ORDERS ends at sequence 0, but ended at 500 before"]);
+    assert.deepEqual(lacks(removal, dead, now), ["the last sequence of APP/ORDERS dropped from 500 to 0"]);
   });
 
   it("is incomplete without a single meta leader", () => {
@@ -99,13 +104,13 @@ describe("the effect of a scale-down", () => {
 
   it("is complete when a living replica with all the data leads", () => {
     assert.deepEqual(lacks(id, below, now("ORDERS", ["+n1"], "n1")), []);
-    assert.deepEqual(lacks(id, below, below), ["APP/ORDERS has no leader that answers"]);
+    assert.deepEqual(lacks(id, below, below), ["APP/ORDERS has no reachable leader"]);
   });
 
   it("is incomplete if a dead replica was kept, or messages are missing", () => {
-    assert.deepEqual(lacks(id, below, now("ORDERS", ["-n2"], null)), ["APP/ORDERS has no leader that answers"]);
+    assert.deepEqual(lacks(id, below, now("ORDERS", ["-n2"], null)), ["APP/ORDERS has no reachable leader"]);
     assert.deepEqual(lacks(id, below, now("ORDERS", ["+n1"], "n1", { lastSeq: 0 })), [
-      "APP/ORDERS ends at sequence 0, but ended at 500 before",
+      "the last sequence of APP/ORDERS dropped from 500 to 0",
     ]);
   });
 });
@@ -122,11 +127,11 @@ describe("the effect of a deletion", () => {
   it("is complete only when a complete list of the account lacks the stream", () => {
     const gone = { ...stub, streams: [] };
     assert.deepEqual(lacks(id, stub, gone), []);
-    assert.deepEqual(lacks(id, stub, stub), ["APP/ONE is still there"]);
+    assert.deepEqual(lacks(id, stub, stub), ["APP/ONE still exists"]);
     const blind: Situation["later"] = (probe) => ({
       ...probe,
       accounts: probe.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
     });
-    assert.deepEqual(lacks(id, stub, { ...gone, later: blind }), ["account APP does not list its streams"]);
+    assert.deepEqual(lacks(id, stub, { ...gone, later: blind }), ["cannot list the streams of account APP"]);
   });
 });

@@ -47,7 +47,7 @@ export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
     case "server-empty":
       return lacking(serverLacks(step, now), 3);
     case "one-meta-leader":
-      return lacking(now.meta.kind === "led" ? [] : [now.meta.why || "no server leads the meta group"]);
+      return lacking(now.meta.kind === "led" ? [] : [now.meta.why || "the meta group has no leader"]);
     case "stream-gone":
       return lacking(goneLacks(step, before, now));
     case "content-equal":
@@ -82,16 +82,16 @@ function find(step: PlanStep, { streams }: View): StreamHealth | undefined {
 function goneLacks(step: PlanStep, before: View, now: View): readonly string[] {
   const account = now.request.clusterState.later.accounts.find(({ name }) => name === step.target.account);
   if (account === undefined || !isKnown(account.inventory))
-    return [`account ${step.target.account} does not list its streams`];
+    return [`cannot list the streams of account ${step.target.account}`];
   const [was, is] = [find(step, before)?.seen?.created, find(step, now)];
   // A controller has created it again. The restore merges with that one.
   const isOther = is !== undefined && is.leader !== null && is.seen?.created !== was && isCreatedAgain(is);
-  return is === undefined || isOther ? [] : [`${keyOf(step)} is still there`];
+  return is === undefined || isOther ? [] : [`${keyOf(step)} still exists`];
 }
 
 function ofStream(step: PlanStep, now: View, judge: (stream: StreamHealth) => readonly string[]): readonly string[] {
   const stream = find(step, now);
-  return stream === undefined ? [`${keyOf(step)} does not answer`] : judge(stream);
+  return stream === undefined ? [`${keyOf(step)} is not responding`] : judge(stream);
 }
 
 function leaderLacks({ key, leader, alive, dead, peers }: StreamHealth): readonly string[] {
@@ -99,14 +99,17 @@ function leaderLacks({ key, leader, alive, dead, peers }: StreamHealth): readonl
   const behind = peers.filter(({ name, standing }) => {
     return alive.includes(name ?? "") && !dead.includes(name ?? "") && isKnown(standing) && !keepsUp(standing);
   });
-  return behind.map(({ name, standing }) => `${name} of ${key} is ${isKnown(standing) ? standing.lag : "?"} behind`);
+  return behind.map(
+    ({ name, standing }) =>
+      `the replica of ${key} on ${name} is lagging (lag: ${isKnown(standing) ? standing.lag : "?"})`,
+  );
 }
 
 function consumerLacks({ target }: PlanStep, now: View): readonly string[] {
   const stream = now.streams.find(({ account, name }) => account === target.account && name === target.stream);
   const consumers = stream?.seen ? knownOr(stream.seen.consumers, []) : [];
   const consumer = consumers.find(({ name }) => name === target.consumer);
-  return consumer && knownOr(consumer.leader, null) !== null ? [] : [`${target.consumer} has no leader`];
+  return consumer && knownOr(consumer.leader, null) !== null ? [] : [`consumer ${target.consumer} has no leader`];
 }
 
 function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamHealth): readonly string[] {
@@ -114,7 +117,7 @@ function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamHea
   const lacks = [...leaderLacks(stream)];
   const wanted = step.arguments.replicas ?? stream.settings?.replicas ?? stream.wanted ?? 1;
   const size = group?.length ?? 0;
-  if (moving) lacks.push(`${key} is moving${seen?.desired ? `: ${seen.desired.description}` : ""}`);
+  if (moving) lacks.push(`${key} is being moved${seen?.desired ? `: ${seen.desired.description}` : ""}`);
   // If no server has room for another replica, the next plan says so.
   const room = candidates(now, stream, group ?? []).names.length;
   if (size < wanted && (step.arguments.replicas !== null || room > 0))
@@ -123,38 +126,38 @@ function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamHea
     lacks.push(`${key} is still on ${step.target.server}`);
   }
   if (step.kind === "peer-remove" && step.target.server !== null && group?.includes(step.target.server)) {
-    lacks.push(`${key} still has the peer ${step.target.server}`);
+    lacks.push(`${step.target.server} is still a peer of ${key}`);
   }
   return [...lacks, ...lessThanBefore(stream, before)];
 }
 
 function droppedLacks({ target, arguments: { lastSeq } }: PlanStep, stream: StreamHealth): readonly string[] {
   const { key, group, alive, quorum, leader, state } = stream;
-  if (target.server !== null && group?.includes(target.server)) return [`${key} still has the peer ${target.server}`];
+  if (target.server !== null && group?.includes(target.server)) return [`${target.server} is still a peer of ${key}`];
   // Too few of the other peers may be alive to elect a leader. A later step scales the stream down.
   if (leader === null) return alive.length < quorum ? [] : [`${key} has no leader`];
   const less = state === null || state.lastSeq < (lastSeq ?? 0);
-  return less ? [`${key} ends at sequence ${state?.lastSeq ?? "?"}, but ended at ${lastSeq} before`] : [];
+  return less ? [`the last sequence of ${key} dropped from ${lastSeq} to ${state?.lastSeq ?? "?"}`] : [];
 }
 
 function survivorLacks(step: PlanStep, before: View, stream: StreamHealth): readonly string[] {
   const { key, leader, alive, state } = stream;
-  if (leader === null || !alive.includes(leader)) return [`${key} has no leader that answers`];
+  if (leader === null || !alive.includes(leader)) return [`${key} has no reachable leader`];
   const wanted = step.arguments.lastSeq;
-  if (state === null) return [`${key} does not report its state`];
+  if (state === null) return [`${key} did not report its state`];
   if (wanted !== null && state.lastSeq < wanted)
-    return [`${key} ends at sequence ${state.lastSeq}, but ended at ${wanted} before`];
+    return [`the last sequence of ${key} dropped from ${wanted} to ${state.lastSeq}`];
   const was = before.streams.find((one) => one.key === key)?.replicas[0]?.state;
   // Compare counts only if the first sequence is the same. Otherwise limits may have removed messages meanwhile.
   if (was && was.firstSeq === state.firstSeq && state.messages < was.messages) {
-    return [`${key} has ${state.messages} messages, but had ${was.messages} before`];
+    return [`the message count of ${key} dropped from ${was.messages} to ${state.messages}`];
   }
   if (
     stream.settings !== null &&
     step.arguments.replicas !== null &&
     stream.settings.replicas > step.arguments.replicas
   ) {
-    return [`${key} is not scaled down yet`];
+    return [`${key} has not been scaled down yet`];
   }
   return [];
 }
@@ -167,6 +170,6 @@ function serverLacks({ target }: PlanStep, now: View): readonly string[] {
   const lacks = on.map(({ key }) => `${key} is still on ${server}`);
   return [
     ...lacks,
-    ...now.streams.flatMap((stream) => (stream.moving ? [`${stream.key} is moving`] : leaderLacks(stream))),
+    ...now.streams.flatMap((stream) => (stream.moving ? [`${stream.key} is being moved`] : leaderLacks(stream))),
   ];
 }

@@ -57,16 +57,16 @@ describe("the next step", () => {
     for (const { step } of reasons) assert.equal(step, null);
     const texts = reasons.map(({ left }) => left.map(({ text }) => text));
     assert.deepEqual(texts, [
-      ["peer-remove:n3 is not in the given plan"],
-      ["peer-remove:n3 was declined"],
-      ["peer-remove:n3 was done and verified, but is needed again"],
+      ["step peer-remove:n3 is not in the plan file"],
+      ["step peer-remove:n3 was declined"],
+      ["step peer-remove:n3 succeeded, but the problem has recurred"],
     ]);
   });
 
   it("CA-10: is none of an account without a credential", () => {
     const next = nextStep(planOf(lost), { ...all, accounts: new Set(["OTHER"]) });
     assert.equal(next.step, null);
-    assert.match(next.left[0]?.text ?? "", /restore:APP\/ONE was not begun: it needs a credential of account APP/);
+    assert.match(next.left[0]?.text ?? "", /skipped restore:APP\/ONE: no credentials for account APP/);
     assert.equal(next.left[0]?.account, "APP");
     assert.equal(id(nextStep(planOf(lost), { ...all, accounts: new Set(["OTHER", "APP"]) }).step), "restore:APP/ONE");
     assert.equal(id(nextStep(planOf(lost), all).step), "restore:APP/ONE");
@@ -92,7 +92,7 @@ describe("the next step", () => {
     assert.equal(id(step), "restore:APP/TWO");
     assert.deepEqual(
       left.map(({ text }) => text),
-      ["restore:APP/COPY was not begun, because restore:APP/ONE failed"],
+      ["skipped restore:APP/COPY because restore:APP/ONE failed"],
     );
   });
 

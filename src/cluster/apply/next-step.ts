@@ -56,12 +56,12 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
     } else if (hangs !== undefined) {
       held.set(id, hangs);
       if (kind !== "wait") {
-        const text = `${id} was not begun, because ${hangs} failed`;
-        left.push({ step: id, text, hint: "Fix this and run the command again. It continues where it stopped." });
+        const text = `skipped ${id} because ${hangs} failed`;
+        left.push({ step: id, text, hint: "Fix the error, then rerun the command to resume." });
       }
     } else if (id.startsWith("wait:returned:")) {
       // Only a person knows whether the server is wanted, and a stream that needs it is down in the meantime.
-      left.push({ step: id, text: one.why, hint: "Run the command again once it is a member." });
+      left.push({ step: id, text: one.why, hint: "Rerun the command after the server has rejoined the cluster." });
     } else if (kind === "wait") {
       if (state === "waiting" || state === "ready") waits.push(one);
     } else if (state === "ready" && plan.outlook !== "hold") {
@@ -114,21 +114,27 @@ const blockersSaid = 6;
 function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<LeftOver, "step"> | null {
   const { accounts, only, done, declined } = allowances;
   if (only && !only.has(id)) {
-    return { text: `${id} is not in the given plan`, hint: "The cluster has changed since: make a new plan." };
+    return {
+      text: `step ${id} is not in the plan file`,
+      hint: "The cluster has changed since the plan was created. Create a new plan.",
+    };
   }
-  if (declined.has(id)) return { text: `${id} was declined`, hint: "Run the command again to be asked again." };
+  if (declined.has(id))
+    return { text: `step ${id} was declined`, hint: "Rerun the command and confirm the step to continue." };
   if (done.has(id)) {
     return {
-      text: `${id} was done and verified, but is needed again`,
-      hint: "To find the cause, run: relight cluster doctor.",
+      text: `step ${id} succeeded, but the problem has recurred`,
+      hint: "To find the cause, run: relight cluster doctor",
     };
   }
   const ofSystem = target.stream === null || kind === "move" || kind === "cancel-move";
   if (!ofSystem && target.account !== null && !accounts.has(target.account)) {
     return {
       account: target.account,
-      text: `${id} was not begun: it needs a credential of account ${target.account}`,
-      hint: `Run the command again and add a credential of account ${target.account}: ${Flag.accountContext} <context> or ${Flag.accountCreds} <file>.`,
+      text: `skipped ${id}: no credentials for account ${target.account}`,
+      hint:
+        `Rerun the command with credentials for account ${target.account}: ${Flag.accountContext} <context> or ` +
+        `${Flag.accountCreds} <file>.`,
     };
   }
   return null;
@@ -154,5 +160,5 @@ export const isForServer = ({ id }: Pick<PlanStep, "id">): boolean => id.startsW
 export const leftOf = (wait: PlanStep): LeftOver => ({
   step: wait.id,
   text: wait.why,
-  hint: "Wait, and run the command again.",
+  hint: "Rerun the command later.",
 });

@@ -1,5 +1,5 @@
 import { isWhole, type LossReport } from "../../restore/plan/loss-report.ts";
-import { shortNameList } from "../../text/text.ts";
+import { capitalized, shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { copiesAmong, lostCopy } from "../plan/lost-copies.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
@@ -89,33 +89,36 @@ type Ending = Pick<RecoveryOutcome, "status" | "steps" | "failed" | "left" | "se
 /** Says in one sentence how a recovery ended. Pure. */
 function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, run: EndedRun): string {
   const done = steps.filter(({ state }) => state === "done").length;
-  const many = `${done} ${done === 1 ? "step" : "steps"} done and verified`;
+  const many = `${done} ${done === 1 ? "step" : "steps"} completed`;
   switch (status) {
     case "whole":
       return plan?.summary ?? "Nothing to do.";
     case "recovered":
-      return `${many} in ${seconds.toFixed(1)} s; ${wholeExcept(run)}.`;
+      return `Recovery finished: ${many} in ${seconds.toFixed(1)} s. ${capitalized(wholeExcept(run))}.`;
     case "left":
       if (plan?.outlook === "hold") return `${many}. ${plan.summary}`;
-      return `${done === 0 ? "Nothing was done" : many}; ${left.length} ${left.length === 1 ? "thing is" : "things are"} left.`;
+      return (
+        `${done === 0 ? "No steps were completed" : many}. ${left.length} ` +
+        `${left.length === 1 ? "item needs" : "items need"} attention.`
+      );
     case "failed":
-      return `${many}; ${whatFailed(steps, failed)}`;
+      return `${many}. ${whatFailed(steps, failed)}`;
     case "cancelled":
-      if (steps.at(-1)?.state !== "unknown") return `${done === 0 ? "Nothing was done" : many}.`;
-      return `${done === 0 ? "" : `${many}; `}${steps.at(-1)?.id} was begun, but its result was not awaited.`;
+      if (steps.at(-1)?.state !== "unknown") return `${done === 0 ? "No steps were completed" : many}.`;
+      return `${done === 0 ? "" : `${many}. `}Step ${steps.at(-1)?.id} was interrupted and its result is unknown.`;
   }
 }
 
 function wholeExcept({ fewer, released, lossReport }: EndedRun): string {
-  const state = fewer ?? (isWhole(lossReport) ? "everything is whole" : "the cluster works again");
+  const state = fewer ?? (isWhole(lossReport) ? "the cluster is healthy" : "the cluster is operational");
   if (released.length === 0) return state;
-  const lost = `${shortNameList(released)} ${released.length === 1 ? "was" : "were"} released and ${released.length === 1 ? "is" : "are"} lost`;
-  return `${state}; ${lost}`;
+  const lost = `Accepted data loss: ${shortNameList(released)}`;
+  return `${state}. ${lost}`;
 }
 
 function whatFailed(steps: readonly StepRecord[], failed: readonly string[]): string {
   if (failed.length > 1) return `${failed.length} steps failed: ${failed.join(", ")}`;
-  return `${failed[0]} failed: ${steps.findLast(({ id }) => id === failed[0])?.error?.message}`;
+  return `Step ${failed[0]} failed: ${steps.findLast(({ id }) => id === failed[0])?.error?.message}`;
 }
 
 /**

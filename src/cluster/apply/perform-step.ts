@@ -122,7 +122,10 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       signal: options.signal,
       clock: options.clock,
       say,
-      warn: (text) => options.onEvent?.({ kind: "warning", text }),
+      warn: (text) => {
+        const stream = streamKey(step.target.account ?? "", step.target.stream ?? "");
+        options.onEvent?.({ kind: "warning", text: `${stream}: ${text}`, note: { stream, text } });
+      },
     });
     sent = true;
     backups = done.backups ?? [];
@@ -146,7 +149,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     );
   } catch (thrown) {
     error = options.signal?.aborted
-      ? new RelightError("CANCELLED", `${step.id} was cancelled`, { cause: thrown })
+      ? new RelightError("CANCELLED", `step ${step.id} was cancelled`, { cause: thrown })
       : asRelightError(thrown);
     // The server refused the request, so the step did not take effect.
     const refused = step.kind === "restore" ? untouched.has(error.code) : !sent && !ambiguous.has(error.code);

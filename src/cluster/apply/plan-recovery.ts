@@ -62,8 +62,10 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const { words, accept } = withKeys(request, session);
   const connection = session.system ?? session.account?.connection;
   if (!connection?.info?.cluster) {
-    throw new RelightError("USAGE", "this server belongs to no cluster, so there is nothing to plan", {
-      hint: "See its state with relight cluster status. Restore lost streams with relight stream restore <backup>.",
+    throw new RelightError("USAGE", "cannot plan a recovery: the server is not part of a cluster", {
+      hint:
+        "Check the server with `relight cluster status`. To restore a lost stream, run: relight stream restore " +
+        "<backup>",
     });
   }
   const known = await openLedger(request.ledger, connection, request.repository);
@@ -105,25 +107,25 @@ export function planWithDoubts(request: PlanRequest): ClusterPlan {
       ask(`missing:${key}`, text, missingHint(key), { target: { account, stream: name } }),
     );
   if (steps.length === 0) return plan;
-  return { ...plan, steps, outlook: "blocked", complete: false, summary: "Relight cannot go on without a person." };
+  return { ...plan, steps, outlook: "blocked", complete: false, summary: "Manual action is required to continue." };
 }
 
 function withNotes(plan: ClusterPlan, ledger: Ledger | null, refused: readonly string[]): ClusterPlan {
   const notes = [
     ...plan.notes,
-    ...refused.map((text) => `Not counted as a backup: ${text}.`),
-    ...(ledger?.checks ?? []).map(({ text, hint }) => `Left by an earlier recovery: ${text}. ${hint}`),
+    ...refused.map((text) => `Skipped backup: ${text}.`),
+    ...(ledger?.checks ?? []).map(({ text, hint }) => `Unresolved from an earlier recovery: ${text}. ${hint}`),
   ];
   if (plan.steps.some(({ kind }) => kind === "restore")) {
     notes.push(
-      "The archives of the backups were not read for this plan. `relight cluster apply` reads them before its first step that " +
-        "cannot be undone. To read them now, use `relight archive verify`, or `relight verify` for a repository.",
+      "Backup data has not been verified yet. `relight cluster apply` verifies it before the first irreversible " +
+        "step. To verify it now, run `relight verify` (repository) or `relight archive verify` (directory).",
     );
   }
   if (ledger === null) {
     notes.push(
-      "Without a ledger, Relight does not know what an unresponsive stream held, so it cannot tell whether a backup covers it. " +
-        "It also cannot tell whether a stream vanished or was created again, or how long something has been stuck.",
+      "No cluster ledger is available. Relight cannot check whether backups cover unresponsive streams, detect " +
+        "deleted or recreated streams, or tell how long an operation has been stuck.",
     );
   }
   return { ...plan, notes };

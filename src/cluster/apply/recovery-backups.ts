@@ -77,7 +77,7 @@ export class RecoveryBackups {
     for (const one of remote) {
       const { backup } = one;
       unread.delete(backup);
-      options.onEvent?.({ kind: "progress", step, text: `reading ${backup.path}`, seconds: 0 });
+      options.onEvent?.({ kind: "progress", step, text: `verifying ${backup.path}`, seconds: 0 });
       try {
         await verifyInRepository(options, one, planned.clusterState.later);
         this.#read.add(backup);
@@ -96,7 +96,7 @@ export class RecoveryBackups {
     );
     const leftOf = ({ backup, error }: DamagedBackup): ManualCheck => ({
       step: `backup:${backup.path}`,
-      text: `not counted as a backup: ${error.message}`,
+      text: `skipped backup: ${error.message}`,
       hint: error.hint,
     });
     return { changed: remote.length + damaged.length > 0, damaged: broken.map(leftOf), refused: refused.map(leftOf) };
@@ -133,8 +133,10 @@ export class RecoveryBackups {
       .map(({ backup }) => ({ ...backup, proven: true }));
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
-      text: `${text}; that backup cannot be restored as it is`,
-      hint: `If the stream is right as it is now, use ${shellCommand`--accept ${key}`}. See why with: ${shellCommand`relight stream restore ${backup.path} --dry-run`}`,
+      text: `${text}; the backup is not restorable`,
+      hint:
+        `To accept the stream's current state, pass ${shellCommand`--accept ${key}`}. To see why the backup cannot ` +
+        `be restored, run: ${shellCommand`relight stream restore ${backup.path} --dry-run`}`,
     }));
   }
 
@@ -166,7 +168,7 @@ async function verifyInRepository(
     probe,
   ).refused;
   if (refusal !== undefined)
-    throw new RelightError("RESTORE_REFUSED", refusal, { hint: "The plan does without that backup." });
+    throw new RelightError("RESTORE_REFUSED", refusal, { hint: "This backup was excluded from the recovery plan." });
   await drain(readEdited(source, { format: "v2", config, signal, begin: () => () => {} }));
 }
 
@@ -201,7 +203,7 @@ async function damagedBackups(
     try {
       const stored = (await readBackup(backup.path)).filter(({ stream }) => stream === backup.stream);
       if (stored.length === 0)
-        throw new RelightError("BACKUP_NOT_FOUND", `${backup.path} no longer holds a backup of ${backup.stream}`);
+        throw new RelightError("BACKUP_NOT_FOUND", `${backup.path} no longer contains a backup of ${backup.stream}`);
       for (const one of stored) await proveArchive(one, { signal });
     } catch (error) {
       if (signal?.aborted || !isRelightError(error)) throw error;

@@ -73,7 +73,12 @@ export type RecoveryEvent =
   /** The cluster lost something during or between steps, so it is observed again. */
   | { readonly kind: "changed"; readonly changes: readonly string[] }
   /** The recovery goes on, but a person should know this. */
-  | { readonly kind: "warning"; readonly text: string }
+  | {
+      readonly kind: "warning";
+      readonly text: string;
+      /** The parts of `text`, if the warning is about one stream. */
+      readonly note?: { readonly stream: string; readonly text: string };
+    }
   /** What the recovery waits for, or has seen, after its last step. */
   | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "step-ended"; readonly step: StepRecord };

@@ -193,7 +193,7 @@ export class Recovery {
   async #continuesAfter(step: PlanStep, error: RelightError, { clusterState }: PlanRequest): Promise<boolean> {
     const now = await this.#observer.probe();
     // If it was back before the request was sent, nothing has happened that is worth another probe.
-    const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} answers again`] : [];
+    const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} is back online`] : [];
     const changes = [...back, ...whatChanged(clusterState.later, now)];
     const verdict = this.#tally.fail(step, error, changes.length > 0);
     // The step may have taken effect after all. The next plan shows it.

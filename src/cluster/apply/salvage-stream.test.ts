@@ -46,7 +46,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
       const way = version === "2.15" ? "direct-get" : "single-direct-get";
       assert.match(
         manifest.notes[0] ?? "",
-        new RegExp(`\\(${way}\\), because the stream has no leader, without its consumers`),
+        new RegExp(`\\(${way}\\), because the stream has no leader \\(consumers are not included\\)`),
       );
 
       await story.session.api.deleteStream("S");

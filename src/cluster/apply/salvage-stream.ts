@@ -33,8 +33,9 @@ export async function salvageStream(session: Session, options: SalvageOptions): 
   if (lastSeq !== null && before.state.last_seq < lastSeq) {
     throw new RelightError(
       "SNAPSHOT_INCOMPLETE",
-      `the replica that answers for "${stream}" ends at sequence ${before.state.last_seq}, but another one ends at ${lastSeq}`,
-      { context: { stream }, hint: "Run the command again: another replica may answer." },
+      `the responding replica of "${stream}" is out of date (last sequence ${before.state.last_seq}, expected ` +
+        `${lastSeq})`,
+      { context: { stream }, hint: "Retry the command. A different replica may respond." },
     );
   }
   await using staged = await StagedDirectory.create(options.directory, { isReplaceable: () => false });
@@ -46,7 +47,7 @@ export async function salvageStream(session: Session, options: SalvageOptions): 
     consumerInfos: [],
     exact: false,
     methods: isAtLeast(session.api.serverVersion, 2, 11) ? ["direct-get", "single-direct-get"] : ["single-direct-get"],
-    why: "because the stream has no leader, without its consumers",
+    why: "because the stream has no leader (consumers are not included)",
     signal,
     onEvent: (event) => {
       if (event.kind === "progress") options.onMessages?.(event.messages);
@@ -57,7 +58,7 @@ export async function salvageStream(session: Session, options: SalvageOptions): 
   if (!verdict.complete) {
     throw new RelightError(
       "SNAPSHOT_INCOMPLETE",
-      `the messages that were read from "${stream}" are incomplete: ${verdict.problems.join("; ")}`,
+      `failed to read all messages from "${stream}": ${verdict.problems.join("; ")}`,
     );
   }
   const backupJson = formatBackupJson({ config: received.config, state: received.state });

@@ -41,7 +41,7 @@ describe("the wait for a cluster that is losing something", () => {
     judge(timer, three, 0);
     judge(timer, struck, 1_000);
     assert.equal(judge(timer, struck, 1_000 + settleTimeoutMs), "over");
-    assert.deepEqual(timer.changes(probe(struck)), ["n3 no longer answers"]);
+    assert.deepEqual(timer.changes(probe(struck)), ["n3 stopped responding"]);
   });
 
   it("CA-09: waits for an account that briefly does not list its streams, instead of asking for a credential", () => {
@@ -56,7 +56,7 @@ describe("the wait for a cluster that is losing something", () => {
     const timer = new SettleTimer();
     judge(timer, three, 0);
     assert.equal(judge(timer, mute, 1_000), "wait");
-    assert.deepEqual(timer.changes(probe(mute)), ["account APP no longer lists its streams"]);
+    assert.deepEqual(timer.changes(probe(mute)), ["the streams of account APP can no longer be listed"]);
     assert.equal(judge(timer, three, 3_000), "settled");
     assert.equal(judge(timer, mute, 4_000), "wait");
     assert.equal(judge(timer, mute, 4_000 + settleTimeoutMs), "settled");
@@ -71,7 +71,7 @@ describe("the wait for a cluster that is losing something", () => {
     const timer = new SettleTimer();
     judge(timer, three, 0);
     assert.equal(judge(timer, blind, 1_000), "wait");
-    assert.deepEqual(timer.changes(probe(blind)), ["the servers no longer answer on the system account"]);
+    assert.deepEqual(timer.changes(probe(blind)), ["the servers stopped responding to system account requests"]);
   });
 
   it("CA-09: waits while the meta group elects, instead of treating it as a group without a leader", () => {
@@ -92,11 +92,11 @@ describe("the wait for a cluster that is losing something", () => {
       streams: streams.map(({ name }) => replicated(name, ["-n1", "+n2"], null)),
     });
     assert.deepEqual(whatChanged(before, now), [
-      "n1 no longer answers",
-      "the meta leader was n1, and is now n2",
+      "n1 stopped responding",
+      "the meta leader changed from n1 to n2",
       "streams that lost their leader: APP/A, APP/B, APP/C and 1 more",
     ]);
     assert.deepEqual(whatChanged(before, before), []);
-    assert.deepEqual(whatChanged(before, withMeta(before, { leader: null })), ["the meta group lost its leader n1"]);
+    assert.deepEqual(whatChanged(before, withMeta(before, { leader: null })), ["the meta group lost its leader (n1)"]);
   });
 });

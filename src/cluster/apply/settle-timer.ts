@@ -46,8 +46,10 @@ export class SettleTimer {
   left(now: Probe, step: string | undefined): readonly LeftOver[] {
     const changes = this.changes(now);
     if (changes.length === 0) return [];
-    const text = `since ${step === undefined ? "it began" : `the last step (${step})`}: ${changes.join("; ")}`;
-    return [{ step: null, text, hint: "Fix this and run the command again. It continues where it stopped." }];
+    const text =
+      `the cluster changed after ${step === undefined ? "the recovery started" : `step ${step}`}: ` +
+      `${changes.join("; ")}`;
+    return [{ step: null, text, hint: "Fix the problem, then rerun the command to resume." }];
   }
 
   /** A state that lasts this long is permanent. The plan now decides what to do about it. */

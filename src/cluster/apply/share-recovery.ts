@@ -15,7 +15,7 @@ export async function openSharedRecovery(
   const cluster = system.info?.cluster;
   if (repository && cluster) return await SharedRecovery.open({ repository, cluster, ledger, newBackups, onWarning });
   if ((await readLedgerFile(ledger))?.shared?.pending.length) {
-    onWarning("this recovery began with -r. Give -r again, or other hosts will not learn what this run does.");
+    onWarning("this recovery was started with -r. Pass -r again so that other hosts can see its progress.");
   }
   return undefined;
 }
@@ -24,12 +24,14 @@ export async function openSharedRecovery(
 export async function endSharedRecovery(shared: SharedRecovery | undefined): Promise<readonly LeftOver[]> {
   const left: LeftOver[] = (shared?.damaged ?? []).map((name) => ({
     step: null,
-    text: `${name} in the repository cannot be read, and may list work that an earlier recovery did not finish`,
-    hint: "Run the command on the host that began that recovery, or check the streams yourself. Then delete that object.",
+    text: `cannot read ${name} in the repository; it may list unfinished steps of an earlier recovery`,
+    hint:
+      "Rerun the command on the host that started the earlier recovery, or check the streams manually. Then delete " +
+      "the unreadable object.",
   }));
   await shared?.share({ hasEnded: true }).catch((thrown: unknown) => {
     const { message, hint } = asRelightError(thrown);
-    left.push({ step: null, text: `the repository does not know what this run has done: ${message}`, hint });
+    left.push({ step: null, text: `failed to save the recovery progress to the repository: ${message}`, hint });
   });
   return left;
 }

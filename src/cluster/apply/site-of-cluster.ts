@@ -30,16 +30,18 @@ export async function siteOfCluster(
   const claim = doubtAbout(sites, site);
   // Without streams to compare, each unknown server of the cluster would be a claim.
   if (claim?.other && !before && !claim.displacedAt) return repository.ofSite(claim.other);
-  if (claim) throw undecided(claim, "a recovery from backups");
+  if (claim) throw undecided(claim, "cluster recovery");
   const known = (await sitesWithBackups(repository)).filter(({ stays }) => stays.length > 0);
   const [first] = known;
   if (first === undefined || before) return repository.ofSite(site);
   const names = nameList(known.map((one) => one.name));
   throw new RelightError(
     "SITE_MISMATCH",
-    `the repository has backups of ${names}, and none of ${serversText(servers)}`,
+    `the repository contains backups of ${names}, but not of ${serversText(servers)}`,
     {
-      hint: hintWith`Check the address and the repository. If ${first.name} has moved there, say so: ${suggested`relight site move ${first.name}`}`,
+      hint:
+        hintWith`Check the server URL and the repository. If site ${first.name} has moved to these servers, run: ` +
+        `${suggested`relight site move ${first.name}`}`,
     },
   );
 }

@@ -43,10 +43,11 @@ export function selectForCluster(
   const whyNot = ({ cluster, stored, facts }: DirectoryBackup): string | null => {
     // Only the content of a manifest is looked at.
     const manifest = stored.manifest ?? (facts && ({ content: facts } as Manifest));
-    if (cluster !== null && here.length > 0 && !here.includes(cluster)) return `it belongs to the cluster ${cluster}`;
+    if (cluster !== null && here.length > 0 && !here.includes(cluster))
+      return `the backup belongs to cluster ${cluster}`;
     for (const version of versions.values()) {
       const refusal = neverRestorable({ ...stored, manifest }, version, Date.parse(takenAt));
-      if (refusal) return `it cannot be restored on this cluster: ${refusal.text}`;
+      if (refusal) return `the backup cannot be restored on this cluster: ${refusal.text}`;
     }
     return null;
   };

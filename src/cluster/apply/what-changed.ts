@@ -13,20 +13,21 @@ const shown = 3;
 export function whatChanged(before: Probe, now: Probe): readonly string[] {
   const changes: string[] = [];
   if (isKnown(before.sight.system) && !isKnown(now.sight.system)) {
-    return ["the servers no longer answer on the system account"];
+    return ["the servers stopped responding to system account requests"];
   }
   const answered = (probe: Probe): readonly string[] =>
     probe.servers.filter(({ answers }) => answers === true).map(({ name }) => name);
   const still = new Set(answered(now));
-  for (const name of answered(before)) if (!still.has(name)) changes.push(`${name} no longer answers`);
+  for (const name of answered(before)) if (!still.has(name)) changes.push(`${name} stopped responding`);
   const led = leaderOf(before);
   const leads = leaderOf(now);
   if (led !== null && leads !== led) {
     changes.push(
-      leads === null ? `the meta group lost its leader ${led}` : `the meta leader was ${led}, and is now ${leads}`,
+      leads === null ? `the meta group lost its leader (${led})` : `the meta leader changed from ${led} to ${leads}`,
     );
   }
-  for (const name of unheardAccounts(before, now)) changes.push(`account ${name} no longer lists its streams`);
+  for (const name of unheardAccounts(before, now))
+    changes.push(`the streams of account ${name} can no longer be listed`);
   const leaderless = lostLeaders(before, now);
   if (leaderless.length > 0) {
     const more = leaderless.length > shown ? ` and ${leaderless.length - shown} more` : "";

@@ -142,7 +142,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       if (clusterRules([at.cluster.version]).mayPickOfflinePeer) {
         // The dead server got the replica: the step is done, but the stream is not whole.
         assert.equal(forced.status, "done", JSON.stringify(forced));
-        assert.match(forced.left.join(), new RegExp(`has 2 of 3 replicas that answer; ${fourth} does not answer`));
+        assert.match(forced.left.join(), new RegExp(`has 2 of 3 replicas online \\(${fourth} is not responding`));
       } else {
         assert.equal(forced.status, "failed", JSON.stringify(forced));
         assert.equal(left?.replicas?.length, 1, "it dropped the peer");

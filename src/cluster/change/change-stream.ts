@@ -50,7 +50,7 @@ export async function changeStream(
 ): Promise<ChangeOutcome> {
   const { change, account, system, force } = request;
   const places = recoveryPlaces(request.ledger);
-  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "the recovery lock for this cluster" });
   const observer = new ClusterObserver({ account, system, ledger: request.ledger }, options);
   const planned = await plan(options, request, observer);
   const changePlan = planChange(planned, change, versionOf(account));
@@ -72,10 +72,10 @@ export async function changeStream(
     audit: record === null ? null : (request.audit ?? places.audit),
   });
   if (blockers.some(({ code }) => code === "leads-already")) return outcome("nothing", `${blockers[0]?.text}.`);
-  if (blockers.length > 0 && !force) return outcome("refused", `Nothing was changed: ${blockers[0]?.text}.`);
-  if (request.dryRun) return outcome("planned", `It can be done: ${step.why}.`);
+  if (blockers.length > 0 && !force) return outcome("refused", `No changes were made: ${blockers[0]?.text}.`);
+  if (request.dryRun) return outcome("planned", `Dry run: ${step.why}.`);
   if (request.confirm && !(await request.confirm(changePlan)))
-    return outcome("declined", "You declined, so nothing was changed.");
+    return outcome("declined", "Aborted. No changes were made.");
   const log = await AuditLog.open(options, request.audit ?? places.audit, randomUUID());
   for (let attempt = 1; ; attempt++) {
     const { record, error } = await performStep(step, {
@@ -90,7 +90,7 @@ export async function changeStream(
     if (error?.code === "CANCELLED")
       return outcome(
         "cancelled",
-        "The change was requested, but its result was not awaited. Check it with: relight cluster status.",
+        "The change was requested, but its result is unknown. To check, run: relight cluster status",
         record,
       );
     if (error !== null) return outcome("failed", `${error.message}.`, record);
@@ -138,9 +138,10 @@ function missingReplicas({ last }: ClusterObserver, step: PlanStep): readonly st
   const { alive, down } = livingPeers(stream, last);
   const { replicas } = stream.config;
   if (down.length === 0 && alive.length >= replicas) return [];
-  const dead = down.length > 0 ? `; ${nameList(down)} ${down.length === 1 ? "does" : "do"} not answer` : "";
+  const dead = down.length > 0 ? ` (${nameList(down)} ${down.length === 1 ? "does" : "do"} not responding)` : "";
   return [
-    `${stream.name} has ${alive.length} of ${replicas} replicas that answer${dead}. For the next step, run: relight cluster plan`,
+    `${stream.name} has ${alive.length} of ${replicas} replicas online${dead}. For the next step, run: relight ` +
+      "cluster plan",
   ];
 }
 
@@ -150,21 +151,23 @@ function missedLeader(step: PlanStep, leader: string | null, { clusterState }: P
   const before = streamIn(clusterState.later, step);
   const { preferred } = step.arguments;
   if (preferred !== null)
-    return leader === preferred ? null : `${leader ?? "No server"} is the leader now, not ${preferred}.`;
+    return leader === preferred
+      ? null
+      : `Expected ${preferred} to become the leader, but ${leader ?? "no server"} was elected.`;
   return before && leader === knownOr(before.leader, null)
-    ? `The group elected ${leader} again, ${elections} times.`
+    ? `The leader did not change: ${leader} was re-elected ${elections} times.`
     : null;
 }
 
 function summaryOf(step: PlanStep, leader: string | null, { seconds }: StepRecord): string {
-  const took = `verified after ${seconds.toFixed(1)} s`;
+  const took = `verified in ${seconds.toFixed(1)} s`;
   const { stream, server } = step.target;
   switch (step.kind) {
     case "step-down":
-      return `${leader} leads ${stream} now; ${took}.`;
+      return `${leader} is now the leader of ${stream} (${took}).`;
     case "move":
-      return `${stream} was moved off ${server} with all its data; ${took}.`;
+      return `Moved ${stream} and its data off ${server} (${took}).`;
     default:
-      return `${server} no longer has a replica of ${stream}; ${took}.`;
+      return `Removed the replica of ${stream} from ${server} (${took}).`;
   }
 }

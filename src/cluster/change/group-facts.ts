@@ -40,19 +40,22 @@ export function requireCandidate(view: View, stream: StreamHealth, block: Block,
   const { names, refusals, need } = candidates(view, stream, stream.group ?? []);
   if (names.length > 0) return;
   const why = refusals.length > 0 ? ` (${refusals.join("; ")})` : "";
-  const which = need === "any server of the cluster" ? "to the cluster" : need;
-  block("no-candidate", `no other server can take the replica${why}${drops}`, `Add a server ${which}.`);
+  block("no-candidate", `no other server can take the replica${why}${drops}`, `Add ${serverRequirement(need)}.`);
 }
+
+/** "a server with the tags ssd", from the `need` of {@link candidates}. */
+export const serverRequirement = (need: string | undefined): string =>
+  need === undefined || need.startsWith("any server") ? "another server" : `a server ${need}`;
 
 /** For a person: the servers that could take the replica. */
 export function possibleServers(view: View, stream: StreamHealth): string {
   const { names } = candidates(view, stream, stream.group ?? []);
-  return names.length === 0 ? "no server" : names.length === 1 ? (names[0] ?? "") : `one of ${nameList(names)}`;
+  return names.join(", ") || "none";
 }
 
 /** For a person: where a stream is. */
 export const placesOf = ({ key, group, leader }: StreamHealth): string =>
-  `${key}: on ${nameList(group ?? [])}${leader === null ? "" : `, ${leader} leads`}`;
+  `${key} has replicas on ${nameList(group ?? [])}${leader === null ? "" : ` (leader: ${leader})`}`;
 
 /** A member of the stream's group by its name or peer id. */
 export function memberOf(
@@ -65,7 +68,7 @@ export function memberOf(
   const name = server?.name ?? word;
   if (group?.includes(name)) return { server: name, peer: peer ?? "" };
   throw new RelightError("USAGE", `${word} has no replica of ${key}`, {
-    hint: group === null ? "Nobody knows where the stream is." : `It is on ${nameList(group)}.`,
+    hint: group === null ? "The stream's location is unknown." : `Servers with a replica: ${nameList(group)}.`,
   });
 }
 

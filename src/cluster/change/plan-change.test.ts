@@ -66,7 +66,7 @@ describe("planChange: peer-remove", () => {
   it("replaces a replica if the others are whole and a server can take it", () => {
     const made = plan(remove);
     assert.deepEqual(codes(made), []);
-    assert.equal(made.step.why, "n3 leaves APP/S; n4 takes its place");
+    assert.equal(made.step.why, "the replica of APP/S on n3 will be replaced (candidates: n4)");
     assert.deepEqual(
       plan({ verb: "peer-remove", server: made.step.target.peer ?? "" }).step.target.server,
       "n3",
@@ -95,7 +95,7 @@ describe("planChange: peer-remove", () => {
         ["no-candidate"],
         version,
       );
-      assert.equal(/still drops the peer/.test(blockers[0]?.text ?? ""), drops, version);
+      assert.equal(/still remove the peer/.test(blockers[0]?.text ?? ""), drops, version);
     }
   });
 
@@ -159,14 +159,14 @@ describe("planChange: peer-remove", () => {
       ackPending: 2,
     } as const;
     const { step } = plan(remove, { stream: { consumers: [{ ...consumer, peers: [] }] }, version: "2.14.6" });
-    assert.ok(step.evidence.includes("consumer one is on n3 only, acknowledged up to 7"), step.evidence.join("\n"));
+    assert.ok(step.evidence.includes("consumer one exists only on n3 (ack floor: 7)"), step.evidence.join("\n"));
     assert.match(step.risk, /may be reset/);
   });
 
   it("refuses unknown streams and servers", () => {
     assert.throws(
       () => plan({ verb: "peer-remove", server: "n4" }),
-      (error) => isRelightError(error, "USAGE") && /on n1, n2 and n3/.test(error.hint),
+      (error) => isRelightError(error, "USAGE") && /replica: n1, n2 and n3/.test(error.hint),
     );
     assert.throws(
       () => planChange(requestOf({}), { ...remove, stream: "NOPE" }),
@@ -204,7 +204,7 @@ describe("planChange: move", () => {
     assert.deepEqual(codes(plan(move)), []);
     assert.equal(
       plan({ verb: "move", server: "n1" }, { peers: ["+n1"], servers: ["n1", "n2"] }).step.why,
-      "APP/S moves off n1 with its data; n2 takes it",
+      "APP/S and its data will be moved off n1 (candidates: n2)",
     );
   });
 
@@ -367,7 +367,7 @@ describe("planChange: what the operator is told", () => {
   });
 
   it("warns of an election only if the leader is removed", () => {
-    const warns = (server: string): boolean => /without a leader/.test(plan({ ...remove, server }).step.risk);
+    const warns = (server: string): boolean => /no leader/.test(plan({ ...remove, server }).step.risk);
     assert.deepEqual([warns("n1"), warns("n3")], [true, false]);
   });
 

@@ -33,29 +33,30 @@ const planStepDown: PlanVerb<"step-down"> = (view, stream, change, block) => {
   if ((group?.length ?? 0) <= 1) {
     block(
       "last-copy",
-      "the stream has only one replica, so no other can lead",
-      `To move it to another server: ${leader ? shellCommand`relight stream cluster move ${name} --from ${leader}` : shellCommand`relight stream cluster move ${name} --from <server>`}`,
+      "cannot elect a new leader for a single-replica stream",
+      "To move the stream to another server, run: " +
+        `${leader ? shellCommand`relight stream cluster move ${name} --from ${leader}` : shellCommand`relight stream cluster move ${name} --from <server>`}`,
     );
   } else if (ready.length === 0) {
     block(
       "nobody-current",
-      "no other replica has everything that the leader has",
-      "Wait until one has caught up: relight cluster status.",
+      "no other replica is up to date with the leader",
+      "Wait for a replica to catch up. To check, run: relight cluster status",
     );
   }
   let preferred: string | null = null;
   if (change.preferred !== null) {
     preferred = memberOf(view, stream, change.preferred).server;
     if (!view.rules.preferredLeader) {
-      const hint = `Leave ${Flag.preferred} out, and repeat until the wanted server leads.`;
-      block("version", "servers before 2.11 do not let you choose the next leader", hint);
+      const hint = `Omit ${Flag.preferred} and repeat the command until the desired server is elected.`;
+      block("version", "choosing the new leader requires nats-server 2.11 or later", hint);
     } else if (preferred === leader) {
-      block("leads-already", `${preferred} already leads`, "There is nothing to do.");
+      block("leads-already", `${preferred} is already the leader`, "No action is needed.");
     } else if (!ready.includes(preferred)) {
       block(
         "nobody-current",
-        `${preferred} does not have everything that the leader has`,
-        `Choose one of ${nameList(ready) || "those that do"}.`,
+        `${preferred} is not up to date with the leader`,
+        ready.length > 0 ? `Choose an up-to-date replica: ${ready.join(", ")}.` : "Wait for the replica to catch up.",
       );
     }
   }
@@ -63,13 +64,13 @@ const planStepDown: PlanVerb<"step-down"> = (view, stream, change, block) => {
     kind: "step-down",
     id: key,
     target: { account, stream: name },
-    why: `${preferred ?? "another replica"} will lead ${key} instead of ${leader ?? "nobody"}`,
-    risk: "some seconds without a leader",
+    why: `${preferred ?? "another replica"} will become the leader of ${key} (current leader: ${leader ?? "none"})`,
+    risk: "the stream will have no leader for a few seconds",
     verify: verifications.leaderStable,
     undo:
       leader !== null && view.rules.preferredLeader
         ? shellCommand`relight stream cluster step-down ${name} --preferred ${leader}`
-        : "repeat it",
+        : "run step-down again",
     evidence: [placesOf(stream)],
     arguments: { preferred },
   });
@@ -85,40 +86,45 @@ const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) =>
   const others = keepingUp(view, stream).filter((one) => one !== server);
   const size = group?.length ?? 0;
   if (size <= 1) {
-    const hint = `Move it with its data: ${shellCommand`relight stream cluster move ${name} --from ${server}`}`;
-    block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, hint);
+    const move = shellCommand`relight stream cluster move ${name} --from ${server}`;
+    const hint = `To move the replica with its data, run: ${move}`;
+    block("last-copy", `${server} has the only replica, so removing it would leave the stream empty`, hint);
   } else if (others.length < quorumOf(size)) {
-    const text = `${others.length === 0 ? "none" : others.length} of the other replicas ${others.length === 1 ? "has" : "have"} everything that the leader has, but ${quorumOf(size)} are needed for a quorum`;
-    block("below-quorum", text, "Bring the others back first. New, empty replicas could outvote the one that is left.");
+    const text = `quorum requires ${quorumOf(size)} other up-to-date replicas, but found ${others.length}`;
+    block(
+      "below-quorum",
+      text,
+      "Recover the other replicas first. New, empty replicas could outvote the remaining replica.",
+    );
   }
   const silent = serversOfKind(view, "silent", "gone").filter((one) => !(group ?? []).includes(one.name));
   const drops =
     view.rules.mayPickOfflinePeer && silent.length > 0
-      ? `; this server version would choose one that does not answer (${nameList(silent.map((one) => one.name))})`
+      ? `; this nats-server version would choose an offline server (${nameList(silent.map((one) => one.name))})`
       : view.rules.streamPeerRemoveDropsAnyway
-        ? "; this server version then answers with an error, but still drops the peer"
+        ? "; this nats-server version would return an error but still remove the peer"
         : "";
   if (size > 1) requireCandidate(view, stream, block, drops);
   return makeStep({
     kind: "peer-remove",
     id: `${key} ${server}`,
     target: { server, peer, account, stream: name },
-    why: `${server} leaves ${key}; ${possibleServers(view, stream)} takes its place`,
+    why: `the replica of ${key} on ${server} will be replaced (candidates: ${possibleServers(view, stream)})`,
     risk:
-      `the replica on ${server} is deleted` +
-      (server === leader ? "; some seconds without a leader" : "") +
+      `the replica on ${server} will be deleted` +
+      (server === leader ? "; the stream will have no leader for a few seconds" : "") +
       (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than the stream may be reset" : ""),
     precondition: [
       oneMetaLeader,
-      condition("streams-at-quorum", "enough other replicas have everything that the leader has"),
-      condition("candidates", "a living server can take the replica"),
-      condition("no-change-in-flight", "it is not moving"),
+      condition("streams-at-quorum", "enough other replicas are up to date with the leader"),
+      condition("candidates", "a running server can take the replica"),
+      condition("no-change-in-flight", "the stream is not being moved"),
     ],
     verify: verifications.replicasCurrent,
     evidence: [
       placesOf(stream),
       ...consumersOn(view, stream, server).map(
-        ({ name: one, ackFloor }) => `consumer ${one} is on ${server} only, acknowledged up to ${ackFloor ?? "?"}`,
+        ({ name: one, ackFloor }) => `consumer ${one} exists only on ${server} (ack floor: ${ackFloor ?? "?"})`,
       ),
     ],
     arguments: { lastSeq: stream.state?.lastSeq ?? null },
@@ -147,27 +153,33 @@ const planMove: PlanVerb<"move"> = (view, stream, change, block) => {
   const { key, group, account, name, alive, wanted } = stream;
   const { server, peer } = memberOf(view, stream, change.server);
   if (!alive.includes(server) && isKnown(view.request.clusterState.later.sight.system)) {
-    const hint = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
-    block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk.");
+    const hint =
+      "Data cannot be moved off an offline server. To replace the replica, run: " +
+      `${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
+    block(
+      "silent",
+      `${server} is not responding`,
+      (group?.length ?? 0) > 1 ? hint : "Restart the server with its existing data.",
+    );
   }
   requireCandidate(view, stream, block);
   return makeStep({
     kind: "move",
     id: `${key} off ${server}`,
     target: { server, peer, account, stream: name },
-    why: `${key} moves off ${server} with its data; ${possibleServers(view, stream)} takes it`,
-    risk: `load, and some seconds without a leader${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
+    why: `${key} and its data will be moved off ${server} (candidates: ${possibleServers(view, stream)})`,
+    risk: `extra load and a few seconds without a leader${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
     precondition: [
       oneMetaLeader,
-      condition("server-answers", `${server} answers`),
-      condition("no-change-in-flight", "it is not moving"),
-      condition("candidates", "a living server can take it"),
+      condition("server-answers", `${server} is responding`),
+      condition("no-change-in-flight", "the stream is not being moved"),
+      condition("candidates", "a running server can take the replica"),
     ],
     verify: {
       ...verifications.replicasCurrent,
-      text: `${server} has no replica of it any more; ${verifications.replicasCurrent.text}`,
+      text: `${server} no longer has a replica of the stream; ${verifications.replicasCurrent.text}`,
     },
-    undo: "cancel the move while it runs",
+    undo: "cancel the move before it finishes",
     evidence: [placesOf(stream)],
     arguments: { lastSeq: stream.state?.lastSeq ?? null },
   });
@@ -190,39 +202,45 @@ function findStream(view: View, typed: string): StreamHealth {
     named.find(({ account }) => account === own) ?? named.find(({ seen }) => seen?.answer.kind !== "not-asked");
   if (found) return found;
   const meant = didYouMean(name, known);
-  throw new RelightError("STREAM_NOT_FOUND", `the account has no stream "${name}"${meant}`);
+  throw new RelightError("STREAM_NOT_FOUND", `stream "${name}" not found in this account${meant}`);
 }
 
 /** Reasons against any change of this group. */
 function checkAnyChange(view: View, stream: StreamHealth, change: StreamChange, block: Block): void {
   const { key, leader, moving, divergence, seen } = stream;
   for (const text of view.hold) {
-    block("two-leaders", text, "Repair the network, or wait: a leader that was cut off claims to lead for up to 24 s.");
+    block(
+      "two-leaders",
+      text,
+      "Check the network, or wait and retry. A partitioned leader can take up to 24 s to step down.",
+    );
   }
   if (leader === null) {
     block(
       "no-leader",
-      `${key} did not have the same leader in two probes`,
-      "See why: relight cluster status; relight cluster plan.",
+      `${key} has no stable leader`,
+      "Run `relight cluster status` and `relight cluster plan` for details.",
     );
   }
   if (change.verb === "step-down") return;
   if (!isKnown(view.request.clusterState.later.sight.system)) {
-    const hint = `Give a credential of the system account: ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`;
-    block("no-sight", "without the servers' own answers nobody knows which server can take the replica", hint);
+    const hint =
+      `Pass system account credentials with ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ` +
+      `${Flag.systemUser}.`;
+    block("no-sight", "cannot find a server for the replica without system account access", hint);
   } else if (view.meta.kind !== "led" && view.hold.length === 0) {
     block(
       "meta-leader",
-      view.meta.why || "no server leads the meta group",
-      "Bring its members back: relight cluster plan.",
+      view.meta.why || "the meta group has no leader",
+      "Recover the meta group first: relight cluster plan",
     );
   }
   if (moving) {
     const what = seen?.desired?.description ? `: ${seen.desired.description}` : "";
     block(
       "moving",
-      `another change of ${key} is under way${what}`,
-      "Wait until it has all its replicas: relight cluster status.",
+      `another change to ${key} is in progress${what}`,
+      "Wait until the stream has all its replicas. To check, run: relight cluster status",
     );
   }
   // A replica that lacks what all others have may be replaced although the replicas differ. That repairs it.
@@ -230,8 +248,8 @@ function checkAnyChange(view: View, stream: StreamHealth, change: StreamChange, 
   if (divergence.length > 0 && (replaced === null || lackingReplica(stream) !== replaced)) {
     block(
       "diverged",
-      `its replicas differ: ${divergence.join("; ")}`,
-      `Find the good one first: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
+      `the replicas have diverged: ${divergence.join("; ")}`,
+      `Identify an intact replica first: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
     );
   }
 }

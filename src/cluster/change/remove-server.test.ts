@@ -77,8 +77,8 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       const outcome = await removeSettled(victim);
       assert.deepEqual([outcome.status, codes(outcome)], ["refused", ["r1-uncovered"]], JSON.stringify(outcome));
       const seen = outcome.step?.evidence.join("\n") ?? "";
-      assert.match(seen, /APP\/ONE: every replica is on servers that are gone/);
-      assert.match(seen, /APP\/THREE: n\d can take its replica/);
+      assert.match(seen, /APP\/ONE: all replicas are on lost servers/);
+      assert.match(seen, /APP\/THREE: the replica can move to n\d/);
     });
 
     it("removes a dead server if backups cover its streams, waits until the others are whole, and lists the remaining steps", async () => {
@@ -87,7 +87,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       assert.equal(shown.status, "planned", JSON.stringify(shown));
       const outcome = await remove(victim, { backups: [at.at("all")] });
       assert.equal(outcome.status, "done", JSON.stringify(outcome));
-      assert.match(outcome.summary, /verified after [\d.]+ s/);
+      assert.match(outcome.summary, /verified in [\d.]+ s/);
       assert.match(outcome.left.join("\n"), /restore: [^\n]*APP\/ONE[\s\S]*relight cluster apply --gone/);
       const { cluster } = await at.session.api.streamInfo("THREE");
       assert.ok(

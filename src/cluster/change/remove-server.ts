@@ -88,20 +88,18 @@ export async function removeServer(
     return outcome("nothing", `${server.name} is not a member of the meta group.`);
   }
   if (step === null || (blockers.length > 0 && !forced)) {
-    return outcome("refused", `${server.name} was not removed, and nothing was changed: ${blockers[0]?.text}.`);
+    return outcome("refused", `Cannot remove ${server.name}: ${blockers[0]?.text}. No changes were made.`);
   }
-  if (request.dryRun) return outcome("planned", `${server.name} can be removed.`);
+  if (request.dryRun) return outcome("planned", `Dry run: ${server.name} can be removed.`);
   if (request.confirm && !(await request.confirm({ ...step, evidence: [...fates, ...step.evidence] }, removal))) {
-    return outcome("declined", "You declined, so nothing was changed.");
+    return outcome("declined", "Aborted. No changes were made.");
   }
   const audit = request.audit ?? recoveryPlaces(request.ledger).audit;
   const checks = manualChecks(step, plan, viewOf(planned));
   if (forced) {
     const { record, error } = await forceRemoval(request, { step, planned }, observer, options);
     const summary =
-      error === null
-        ? `${server.name} was removed; verified after ${record.seconds.toFixed(1)} s.`
-        : `${error.message}.`;
+      error === null ? `Removed ${server.name} (verified in ${record.seconds.toFixed(1)} s).` : `${error.message}.`;
     return outcome(error === null ? "done" : error.code === "CANCELLED" ? "cancelled" : "failed", summary, {
       record,
       audit,
@@ -136,13 +134,11 @@ export async function removeServer(
   if (recovered.status === "cancelled") return outcome("cancelled", recovered.summary, { record, left, audit });
   if (record.state !== "done") return outcome("failed", `${record.error?.message}.`, { record, left, audit });
   const whole =
-    stepsLeft.length === 0 && removal.lost.length === 0 ? "all its streams" : "its streams that have other replicas";
+    stepsLeft.length === 0 && removal.lost.length === 0 ? "All affected streams" : "The affected replicated streams";
   // A lost stream with a backup is still to be restored. One without was released.
   const released = stepsLeft.length === 0 && removal.lost.length > 0;
-  const given = released
-    ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with ${Flag.allowLoss}`
-    : "";
-  const summary = `${server.name} was removed, and ${whole} are whole${given}; verified after ${record.seconds.toFixed(1)} s.`;
+  const given = released ? ` Data loss accepted with ${Flag.allowLoss}: ${shortNameList(removal.lost)}.` : "";
+  const summary = `Removed ${server.name} (verified in ${record.seconds.toFixed(1)} s). ${whole} are healthy.${given}`;
   return outcome("done", summary, { record, left, audit });
 }
 
@@ -164,7 +160,8 @@ function leftOf(
   if (steps.length === 0) return [];
   return [
     ...steps.map(({ kind, why }) => `${kind}: ${why}`),
-    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --allow-loss ${words.released} --backups ${backups} -r ${repository?.store.address} ${{ typed: repository?.store.flags ?? [] }}`}`,
+    "To apply these steps, run: " +
+      `${shellCommand`relight cluster apply --gone ${target.server} --allow-loss ${words.released} --backups ${backups} -r ${repository?.store.address} ${{ typed: repository?.store.flags ?? [] }}`}`,
   ];
 }
 
@@ -204,7 +201,7 @@ const isMetaSilent = ({ earlier, later }: ClusterState): boolean =>
 
 function unknown(word: string, { clusterState, ledger }: PlanRequest): RelightError {
   const names = [...new Set([...clusterState.later.servers, ...ledger.servers].map(({ name }) => name))].sort();
-  return new RelightError("USAGE", `no server ${word} is known in this cluster`, {
+  return new RelightError("USAGE", `server ${word} not found in this cluster`, {
     hint: `Known servers: ${names.join(", ")}.`,
   });
 }
@@ -217,9 +214,9 @@ async function forceRemoval(
   options: RecoveryOptions,
 ): Promise<StepResult> {
   const places = recoveryPlaces(request.ledger);
-  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "the recovery lock for this cluster" });
   const log = await AuditLog.open(options, request.audit ?? places.audit, randomUUID());
-  await log.write({ event: "begun", evidence: [`the operator insists on ${step.id}`] });
+  await log.write({ event: "begun", evidence: [`step ${step.id} was forced by the operator`] });
   const shared = await openSharedRecovery(request, places.newBackups, { onEvent: options.onEvent });
   // `await` keeps the lock until the step has ended.
   return await performStep(step, { request, options, planned, observer, log, newBackups: places.newBackups, shared });

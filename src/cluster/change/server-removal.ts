@@ -1,5 +1,4 @@
 import { shellCommand } from "../../hints/shell-command.ts";
-import { nameList } from "../../text/text.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -7,6 +6,7 @@ import type { PlanRequest } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { isMeant } from "../state/peer-id.ts";
+import { serverRequirement } from "./group-facts.ts";
 
 /** What the plan says about the removal of one server. */
 export interface ServerRemoval {
@@ -42,12 +42,11 @@ export function judgeServerRemoval(word: string, request: PlanRequest, plan: Clu
   const fates = view.streams.flatMap((stream) => {
     if (!stream.group?.includes(server.name)) return [];
     const { key, alive, wanted, group } = stream;
-    if (alive.length === 0) return [`${key}: every replica is on servers that are gone`];
-    if ((wanted ?? 1) === 1) return [`${key}: its only replica is on this server`];
+    if (alive.length === 0) return [`${key}: all replicas are on lost servers`];
+    if ((wanted ?? 1) === 1) return [`${key}: the only replica is on this server`];
     const { names, need } = candidates(view, stream, group);
-    return [
-      `${key}: ${names.length > 0 ? `${nameList(names)} can take its replica` : `no other server can take its replica; needed: a server ${need}`}`,
-    ];
+    if (names.length > 0) return [`${key}: the replica can move to ${names.join(" or ")}`];
+    return [`${key}: no other server can take the replica (requires ${serverRequirement(need)})`];
   });
   const lost = view.streams.flatMap(({ key, group, alive }) =>
     group?.includes(server.name) && alive.length === 0 ? [key] : [],
@@ -57,13 +56,15 @@ export function judgeServerRemoval(word: string, request: PlanRequest, plan: Clu
 
 function whyNoStep({ name, kind }: ServerHealth, plan: ClusterPlan): readonly Blocker[] {
   if (kind === "alive" || kind === "starting" || kind === "disabled") {
-    const hint = `Only a server that is stopped for good may be removed. To empty it first: ${shellCommand`relight cluster apply --drain ${name}`}`;
-    return [block("answers", `${name} answers`, hint)];
+    const hint =
+      "Only a permanently stopped server can be removed. To drain the server first, run: " +
+      `${shellCommand`relight cluster apply --drain ${name}`}`;
+    return [block("answers", `${name} is still responding`, hint)];
   }
   const found = plan.steps.flatMap(({ blockers }) => blockers);
   if (found.length > 0)
     return found.map((one) => ({ ...one, code: absoluteCodes.has(one.code) ? one.code : "no-step" }));
-  return [block("no-step", plan.steps[0]?.why ?? plan.summary, "See what comes first: relight cluster plan.")];
+  return [block("no-step", plan.steps[0]?.why ?? plan.summary, "To see the required steps, run: relight cluster plan")];
 }
 
 const block = (code: string, text: string, hint: string): Blocker => ({ code, text, hint });
@@ -74,13 +75,19 @@ function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
     if (before === undefined) return [];
     const hint =
       before.by === "operator"
-        ? (before.blockers[0]?.hint ?? "A person has to do this.")
-        : `${shellCommand`relight cluster apply --gone ${step.target.server}`} does that and the other steps in order.`;
-    return [block("comes-first", `${before.kind} comes first: ${before.why}`, hint)];
+        ? (before.blockers[0]?.hint ?? "This step must be done manually.")
+        : `To run all steps in order, use: ${shellCommand`relight cluster apply --gone ${step.target.server}`}`;
+    return [block("comes-first", `step ${before.kind} must run first: ${before.why}`, hint)];
   });
   const until =
     step.state === "waiting"
-      ? [block("waiting", `the removal has to wait${step.until === null ? "" : ` until ${step.until}`}`, "Wait.")]
+      ? [
+          block(
+            "waiting",
+            `the server cannot be removed${step.until === null ? " yet" : ` until ${step.until}`}`,
+            "Retry later.",
+          ),
+        ]
       : [];
   return [...step.blockers, ...first, ...until];
 }

@@ -10,7 +10,7 @@ import { type Check, finding, streamLabel } from "./finding.ts";
 /** D2: streams without a backup, with an old one, or with less than their backup. */
 export const checkBackups: Check = {
   id: "D2",
-  title: "age and completeness of the backups",
+  title: "backup age and coverage",
   needs: ["backups"],
   examine: ({ later }, { backups = [], now, ledger }) => {
     const missing: string[] = [];
@@ -35,30 +35,30 @@ export const checkBackups: Check = {
       const lacks = lastSeq === null ? 0 : lastSeq - backup.lastSeq;
       const ageMs = Date.parse(now) - Date.parse(backup.takenAt);
       if (lacks < 0)
-        ahead.push(`${label}: ends at ${lastSeq}, but its backup of ${backup.takenAt} ends at ${backup.lastSeq}`);
+        ahead.push(`${label}: last sequence is ${lastSeq}, but ${backup.lastSeq} in the backup from ${backup.takenAt}`);
       else if (overwritten)
-        ahead.push(`${label}: began again, and has none of the messages in its backup of ${backup.takenAt}`);
-      else if (ageMs > defaultThresholds.freshBackupMs && lacks > 0) {
-        old.push(
-          `${label}: ${Math.floor(ageMs / 3_600_000)} h old, lacks the last ${lacks} sequences (${backup.path})`,
+        ahead.push(
+          `${label}: sequence numbers restarted, and all messages in the backup from ${backup.takenAt} are missing`,
         );
+      else if (ageMs > defaultThresholds.freshBackupMs && lacks > 0) {
+        old.push(`${label}: ${Math.floor(ageMs / 3_600_000)} h old, ${lacks} sequence numbers behind (${backup.path})`);
       }
     }
     return [
       ...finding("D2", "critical", {
-        title: "These streams have less than their backups: they lost messages, or were created again.",
+        title: "Some streams are behind their backups. They lost messages or were recreated.",
         evidence: ahead,
-        hint: "Keep these backups, and see what can be recovered: relight cluster plan --backups <dir>.",
+        hint: "Keep the existing backups. To see the recovery options, run: relight cluster plan --backups <dir>.",
       }),
       ...finding("D2", "warning", {
-        title: "These streams are in no proven backup.",
+        title: "Some streams have no verified backup.",
         evidence: missing,
-        hint: "Back them up: relight account backup <dir>.",
+        hint: "To back up the streams, run: relight account backup <dir>.",
       }),
       ...finding("D2", "warning", {
-        title: "Backups of these streams are more than a day old.",
+        title: "Some stream backups are more than a day old.",
         evidence: old,
-        hint: "Back them up on a schedule.",
+        hint: "Schedule regular backups.",
       }),
     ];
   },
@@ -83,7 +83,7 @@ function backupsOf(
  */
 export const checkRegressions: Check = {
   id: "D10",
-  title: "streams and consumers that went back",
+  title: "stream and consumer rollbacks",
   needs: ["ledger", "two-looks"],
   examine: (clusterState, { ledger }) => {
     if (ledger === undefined) return [];
@@ -92,28 +92,30 @@ export const checkRegressions: Check = {
       certain.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => text);
     return [
       ...finding("D10", "critical", {
-        title: "These streams lost messages, and were not created again.",
+        title: "Some existing streams have lost messages.",
         evidence: texts("emptied", "went-back"),
-        hint: "See what can be recovered: relight cluster plan --backups <dir>. Until then, do not let anybody write to them.",
+        hint:
+          "Stop publishing to the affected streams. To see the recovery options, run: relight cluster plan " +
+          "--backups <dir>.",
       }),
       ...finding("D10", "warning", {
-        title: "These streams were created again, or are gone: a person did it, or every copy was lost.",
+        title: "Some streams are missing or were recreated, either manually or after losing all replicas.",
         evidence: texts("created-anew", "vanished"),
         hint:
-          "Ask who did it. If nobody did: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. If it is right as it is: " +
-          "relight cluster plan --accept ACCOUNT/STREAM.",
+          "If the change was unintended, run: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. To " +
+          "accept the change, run: relight cluster plan --accept ACCOUNT/STREAM.",
       }),
       ...finding("D10", "warning", {
-        title: "These consumers lost their position with their server.",
+        title: "Some consumers lost their position in a server failure.",
         evidence: certain.filter(({ lostPosition }) => lostPosition).map(({ text }) => text),
-        hint: "Restore their positions: relight cluster apply --if-exists merge.",
+        hint: "To restore the consumer positions, run: relight cluster apply --if-exists merge.",
       }),
       ...finding("D10", "warning", {
-        title: "These consumers went back, and deliver acknowledged messages again.",
+        title: "Some consumers were rolled back and are redelivering acknowledged messages.",
         evidence: certain
           .filter(({ kind, lostPosition }) => kind === "consumer-reset" && !lostPosition)
           .map(({ text }) => text),
-        hint: "Make sure that their clients can handle duplicates, or create the consumers again with a start sequence.",
+        hint: "Make sure the clients can handle duplicates, or recreate the consumers with a start sequence.",
       }),
     ];
   },

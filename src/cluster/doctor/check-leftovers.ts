@@ -7,7 +7,7 @@ import { type Check, finding, streamLabel } from "./finding.ts";
 /** D19: streams that a killed restore has left blocked, half-made, or as its temporary ones. */
 export const checkLeftovers: Check = {
   id: "D19",
-  title: "streams that a killed restore left",
+  title: "interrupted restores",
   needs: [],
   examine: ({ later }) => {
     const streams = allStreams(later).filter(
@@ -17,22 +17,23 @@ export const checkLeftovers: Check = {
     const blocked = streams.flatMap((stream) =>
       stream.unfinished?.kind === "blocked"
         ? finding("D19", stream.unfinished.run === "killed" ? "critical" : "warning", {
-            title: "A restore has left a stream blocked.",
+            title: "A stream is still blocked by a restore.",
             evidence: [`${streamLabel(stream)}: ${unfinishedText(stream.unfinished)}`],
             hint: finishHint(nameForCommand(stream, later)),
           })
         : [],
     );
     const evidence = streams.flatMap((stream) => {
-      if (stream.unfinished?.kind === "half-made") return `${streamLabel(stream)}, half-made`;
+      if (stream.unfinished?.kind === "half-made") return `${streamLabel(stream)}: partially restored`;
       const origin = originOf(stream.name);
-      return origin ? `${streamLabel(stream)}, for ${origin.stream}` : [];
+      return origin ? `${streamLabel(stream)}: temporary stream for ${origin.stream}` : [];
     });
     const others = finding("D19", "warning", {
       title:
-        "Restores leave these streams behind when they are killed. Unless a restore runs now, its stream is incomplete.",
+        "Found streams from an unfinished restore. Unless the restore is still running, the target stream is " +
+        "incomplete.",
       evidence,
-      hint: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
+      hint: "If no restore is running, delete each listed stream (nats stream rm NAME --force) and rerun the restore.",
     });
     return [...blocked, ...others];
   },

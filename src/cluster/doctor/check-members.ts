@@ -9,7 +9,7 @@ import { type Check, type Finding, finding } from "./finding.ts";
 /** D6: a meta group without a leader or quorum, that lists no streams, with unknown members, of an even size, or without some of the servers. */
 export const checkMembers: Check = {
   id: "D6",
-  title: "members of the meta group",
+  title: "meta group membership",
   needs: ["system-account"],
   examine: (clusterState, { ledger }) => {
     const { later } = clusterState;
@@ -21,14 +21,14 @@ export const checkMembers: Check = {
 function availabilityFindings({ state, light, reason }: MetaVerdict): readonly Finding[] {
   if (state === "no-quorum") {
     return finding("D6", "critical", {
-      title: "The meta group has no quorum: streams cannot be created, moved or removed.",
+      title: "The meta group has no quorum. Streams cannot be created, moved or deleted.",
       evidence: [reason],
-      hint: "Start the missing members. If servers were renamed, restore their previous server_name.",
+      hint: "Start the missing servers. If servers were renamed, restore their previous server_name.",
     });
   }
   if (state !== "unavailable") return [];
   return finding("D6", light === "red" ? "critical" : "warning", {
-    title: "JetStream does not list its streams.",
+    title: "JetStream is not responding to stream list requests.",
     evidence: [reason],
     hint: "Check the server logs. If servers were renamed, restore their previous server_name.",
   });
@@ -42,41 +42,42 @@ function findings(meta: ObservedMeta, probe: Probe, ledger: Ledger | undefined):
   if (meta.leader === null) {
     add(
       "critical",
-      "The meta group has no leader: nothing can be created, moved, repaired or removed.",
-      [meta.whyNoLeader ?? "no server says why"],
-      "Before anything else, back up what can still be read. Then bring its members back with their disks.",
+      "The meta group has no leader. Streams cannot be created, moved, repaired or deleted.",
+      [meta.whyNoLeader ?? "no reason reported"],
+      "First back up all readable streams. Then restart the missing servers with their existing data.",
     );
   }
   if (meta.rescue) {
-    const evidence = [`${meta.quorumNeeded} of ${meta.size} members are enough for now`];
+    const evidence = [`temporary quorum: ${meta.quorumNeeded} of ${meta.size} members`];
     add(
       "critical",
-      "A rescue has lowered the quorum of the meta group.",
+      "The meta group is running with a reduced quorum after a rescue.",
       evidence,
-      "Remove the members that are lost for good.",
+      "Remove permanently lost servers from the meta group.",
     );
   }
   if (!isKnown(meta.peers)) return found;
-  const ghosts = meta.peers.filter(({ name }) => name === null).map(({ peer }) => `peer id ${peer}`);
+  const ghosts = meta.peers.filter(({ name }) => name === null).map(({ peer }) => `peer ID ${peer}`);
   add(
     "warning",
-    "The meta group has members that no server knows by name, but they count for its quorum.",
+    "The meta group has unidentified peers that still count toward quorum.",
     ghosts,
-    "Find out which servers they are: the id is computed from the server_name. Remove by id those that will not come back.",
+    "Identify the servers (the peer ID is derived from server_name). Remove permanently lost servers by peer ID.",
   );
   add(
     "warning",
-    "The meta group has an even number of members: it survives no more failures than with one member less.",
-    meta.size % 2 === 0 ? [`${meta.size} members, ${meta.quorumNeeded} are needed`] : [],
-    "Remove a member that was replaced, or add one.",
+    "The meta group has an even number of members, which does not improve fault tolerance.",
+    meta.size % 2 === 0 ? [`${meta.size} members, quorum ${meta.quorumNeeded}`] : [],
+    "Add a server, or remove a server that has been replaced.",
   );
   // D14 reports servers that are known to have been removed.
   const strangers = probe.servers.filter((server) => removedAndBack(server, probe, ledger)?.kind === "stranger");
   add(
     "critical",
-    "These servers run JetStream but are not members of the meta group: they have just started, or they were removed and came back.",
+    "Some JetStream servers are not in the meta group. They have just started, or were removed earlier.",
     strangers.map(({ name }) => name),
-    "Look again in a minute. If they are still not members, stop them, move their store directories aside, and start them again.",
+    "Check again in a minute. If the servers have not joined, stop them, move their store directories aside and " +
+      "restart them.",
   );
   return found;
 }
@@ -84,7 +85,7 @@ function findings(meta: ObservedMeta, probe: Probe, ledger: Ledger | undefined):
 /** D14: removed servers that are back under their old name. */
 export const checkReturned: Check = {
   id: "D14",
-  title: "removed servers that are back under their old name",
+  title: "removed servers that are running again",
   needs: ["ledger", "system-account"],
   examine: ({ later }, { ledger }) => {
     const told = (kind: "removed" | "member-again"): readonly string[] =>
@@ -94,14 +95,14 @@ export const checkReturned: Check = {
       });
     return [
       ...finding("D14", "critical", {
-        title: "These servers were removed. They are back under their old names, but they are not members.",
+        title: "Some removed servers are running under their old names, but are not in the meta group.",
         evidence: told("removed"),
         hint: removedHint,
       }),
       ...finding("D14", "info", {
-        title: "These servers were removed, and are members again under their old names.",
+        title: "Some removed servers have rejoined the cluster under their old names.",
         evidence: told("member-again"),
-        hint: "Their old data is gone. Nothing has to be done: they take replicas like new servers.",
+        hint: "No action is needed. The servers have lost their old data and will receive replicas like new servers.",
       }),
     ];
   },

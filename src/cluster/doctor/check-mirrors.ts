@@ -4,14 +4,15 @@ import { type Check, finding } from "./finding.ts";
 /** D21: mirrors whose origin was created again, or restored to an earlier state. No server notices that. */
 export const checkMirrors: Check = {
   id: "D21",
-  title: "mirrors that differ from their origins",
+  title: "mirror consistency",
   needs: [],
   examine: (clusterState, { mirrors = mirrorsAhead(clusterState) }) =>
     finding("D21", "critical", {
-      title: "These mirrors do not hold what their origins hold.",
+      title: "Some mirrors have diverged from their origin streams.",
       evidence: mirrors.map(({ account, stream, text }) => `${account} > ${stream}: ${text}`),
       hint:
-        "Back up each, as it may have messages that its origin has lost, and make it again, without its consumers: " +
-        `${remakeMirrorCommand(mirrors[0]?.stream ?? "MIRROR")} (it then copies all that its origin has).`,
+        "Back up each mirror first, because it may contain messages that the origin stream has lost. Then recreate " +
+        `the mirror, which deletes its consumers: ${remakeMirrorCommand(mirrors[0]?.stream ?? "MIRROR")} (this ` +
+        "copies the whole origin stream again).",
     }),
 };

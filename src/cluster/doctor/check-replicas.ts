@@ -11,7 +11,7 @@ import { type Check, type Finding, finding, inEarlier, streamLabel } from "./fin
  */
 export const checkDivergence: Check = {
   id: "D9",
-  title: "replicas that differ",
+  title: "replica divergence",
   needs: ["system-account", "two-looks"],
   examine: (clusterState) => {
     const found = allStreams(clusterState.later).flatMap((stream) =>
@@ -22,21 +22,23 @@ export const checkDivergence: Check = {
     const unlike = found.filter((one) => !lost.includes(one) && !ahead.includes(one));
     return [
       ...finding("D9", "critical", {
-        title: "A replica has more than its leader: the leader may have been elected with an empty store.",
+        title: "A replica is ahead of its leader. The leader may have been elected with an empty store.",
         evidence: ahead.map(compared),
-        hint: "Before anything else, stop writing to these streams, and copy the store directory of the replica that has more.",
+        hint:
+          "Stop publishing to the affected streams immediately, and copy the store directory of the replica that " +
+          "is ahead.",
       }),
       ...finding("D9", "critical", {
-        title: "Servers report lost messages in these replicas.",
+        title: "Some servers report lost messages in stream replicas.",
         evidence: lost.map(
           ({ stream, replica }) => `${streamLabel(stream)} on ${replica.server}: ${replica.lost} messages`,
         ),
-        hint: "Verify the other replicas, then have this one copied again from a good one: relight cluster verify --deep.",
+        hint: "To find an intact replica and get repair steps, run: relight cluster verify --deep.",
       }),
       ...finding("D9", "warning", {
-        title: "Replicas with the same last sequence hold different messages.",
+        title: "Some replicas have the same last sequence but different messages.",
         evidence: unlike.map(compared),
-        hint: "Read each replica to find a good one, then have the others copied again: relight cluster verify --deep.",
+        hint: "To find an intact replica and get repair steps, run: relight cluster verify --deep.",
       }),
     ];
   },
@@ -45,7 +47,7 @@ export const checkDivergence: Check = {
 function compared({ stream, kind, replica, leader }: ReplicaDifference & { readonly stream: ObservedStream }): string {
   const show = ({ server, state }: ObservedReplica): string => {
     const size = kind === "bytes" ? `, ${state.bytes} bytes` : "";
-    return `${server} has ${state.messages} messages, ${state.firstSeq} to ${state.lastSeq}${size}`;
+    return `${server} has ${state.messages} messages (sequences ${state.firstSeq} to ${state.lastSeq}${size})`;
   };
   return `${streamLabel(stream)}: ${show(replica)}${leader ? `; leader ${show(leader)}` : ""}`;
 }
@@ -53,7 +55,7 @@ function compared({ stream, kind, replica, leader }: ReplicaDifference & { reado
 /** D11: faults that show only when every replica is read. */
 export const checkContent: Check = {
   id: "D11",
-  title: "the content of the replicas",
+  title: "replica contents",
   needs: ["content"],
   examine: (_, { verified = [] }) => {
     const told = (verdict: VerifiedStream["verdict"]): string[] =>
@@ -62,14 +64,14 @@ export const checkContent: Check = {
         .map(({ account, stream, reason }) => `${account} > ${stream}: ${reason}`);
     return [
       ...finding("D11", "critical", {
-        title: "Replicas of these streams cannot be read, or differ from the others.",
+        title: "Some stream replicas are unreadable or inconsistent.",
         evidence: told("damaged"),
-        hint: "Read all of them, and follow the advice: relight cluster verify --deep.",
+        hint: "To run a full check and get repair steps, run: relight cluster verify --deep.",
       }),
       ...finding("D11", "info", {
-        title: "The content of these streams could not be verified.",
+        title: "Stream contents could not be verified.",
         evidence: told("unproven"),
-        hint: "A backup reads and checks the leader's replica: relight stream backup <stream> <dir>.",
+        hint: "To verify the leader's replica, back up the stream: relight stream backup <stream> <dir>.",
       }),
     ];
   },
@@ -78,20 +80,22 @@ export const checkContent: Check = {
 /** D7: streams that lack replicas in both probes, or are stuck in a change. */
 export const checkReplicas: Check = {
   id: "D7",
-  title: "missing replicas, and changes that do not end",
+  title: "missing replicas and stalled changes",
   needs: [],
   examine: (clusterState) => {
     const short = diagnoseStreams(clusterState).filter(({ state, settled }) => state === "short" && settled !== false);
     return [
       ...finding("D7", "warning", {
-        title: "These streams work with fewer replicas than they should have.",
+        title: "Some streams are under-replicated.",
         evidence: short.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
-        hint: "Bring the missing servers back. While a lost server is still a member, the cluster does not replace its replicas.",
+        hint:
+          "Restart the missing servers. The cluster does not replace a lost server's replicas until the server is " +
+          "removed.",
       }),
       ...finding("D7", "warning", {
-        title: "These changes made no progress between the two probes.",
+        title: "Some replica changes made no progress between two probes.",
         evidence: stuckChanges(clusterState),
-        hint: "Look again in a few minutes. If a change still waits, its text says what it lacks.",
+        hint: "Check again in a few minutes. If a change is still pending, its status shows the reason.",
       }),
     ];
   },
@@ -109,7 +113,7 @@ function stuckChanges(clusterState: ClusterState): readonly string[] {
 /** D8: streams and consumers without a leader. /healthz answers 200 all the same. */
 export const checkLeaders: Check = {
   id: "D8",
-  title: "streams and consumers without a leader",
+  title: "stream and consumer leaders",
   needs: [],
   examine: (clusterState) => {
     const lost = diagnoseStreams(clusterState).filter(
@@ -128,16 +132,18 @@ export const checkLeaders: Check = {
     return [
       ...ledTwice(clusterState),
       ...finding("D8", "critical", {
-        title: "These streams do not accept messages.",
+        title: "Some streams are not accepting messages.",
         evidence: lost.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
         hint:
-          "Bring their servers back with their disks. Before you remove a server or scale these streams down, see what is safe: " +
-          "relight cluster plan.",
+          "Restart the missing servers with their existing data. Before removing a server or scaling a stream " +
+          "down, run: relight cluster plan.",
       }),
       ...finding("D8", "critical", {
-        title: "These consumers have no leader and deliver nothing.",
+        title: "Some consumers have no leader and are not delivering messages.",
         evidence: consumers,
-        hint: "Bring their servers back. If a consumer has fewer replicas than its stream, it can be lost while the stream still works.",
+        hint:
+          "Restart the missing servers. A consumer with fewer replicas than its stream can fail while the stream " +
+          "stays available.",
       }),
     ];
   },
@@ -149,9 +155,11 @@ export const checkLeaders: Check = {
 function ledTwice(clusterState: ClusterState): readonly Finding[] {
   const claimed = allStreams(clusterState.later).filter(({ claimants }) => claimants.length > 1);
   return finding("D8", "critical", {
-    title: "More than one server claims to lead these streams: the network may be split.",
+    title: "Some streams have more than one leader. The network may be partitioned.",
     evidence: claimed.map((stream) => `${streamLabel(stream)}: ${stream.claimants.join(" and ")}`),
-    hint: "Repair the network, then look again in half a minute. Do not remove servers or scale streams until there is one leader.",
+    hint:
+      "Fix the network and check again in 30 seconds. Do not remove servers or scale streams until each stream has " +
+      "a single leader.",
   });
 }
 
@@ -161,7 +169,7 @@ const places = ["rack:", "az:", "zone:", "region:", "dc:"];
 /** D4: replicas that can fail together. Only the tags of a server tell where it is. */
 export const checkSpread: Check = {
   id: "D4",
-  title: "replicas of one stream in one place",
+  title: "replica spread across failure domains",
   needs: ["system-account"],
   examine: ({ later }) => {
     const tags = new Map(later.servers.map(({ name, tags: own }) => [name, knownOr(own, [])]));
@@ -175,11 +183,11 @@ export const checkSpread: Check = {
       const at = stream.peers.map(({ name }) => tags.get(name ?? "")?.find((tag) => tag.startsWith(prefix)));
       const [first] = at;
       return first !== undefined && at.every((place) => place === first)
-        ? [`${streamLabel(stream)}: all ${at.length} replicas at ${first}`]
+        ? [`${streamLabel(stream)}: all ${at.length} replicas are in ${first}`]
         : [];
     });
     return finding("D4", "warning", {
-      title: "All replicas of these streams are in one place, which can fail as a whole.",
+      title: "Some streams have all their replicas in a single failure domain.",
       evidence: together,
       hint: `Set jetstream.unique_tag: "${prefix}" on the servers, then move the streams.`,
     });

@@ -9,25 +9,25 @@ const skewMs = 1_000;
 /** D15: JetStream API requests that pile up. */
 export const checkBacklog: Check = {
   id: "D15",
-  title: "JetStream API requests that wait",
+  title: "JetStream API backlog",
   needs: ["system-account"],
   examine: ({ later }) => {
     const waiting = later.servers.flatMap(({ name, jetstream }) => {
       const pending = isKnown(jetstream) ? knownOr(jetstream.pendingApi, 0) : 0;
-      return pending > 100 ? [`${name}: ${pending} requests`] : [];
+      return pending > 100 ? [`${name}: ${pending} pending requests`] : [];
     });
     if (isKnown(later.meta) && knownOr(later.meta.pending, 0) > 100) {
-      waiting.push(`meta leader: ${knownOr(later.meta.pending, 0)} proposals`);
+      waiting.push(`meta leader: ${knownOr(later.meta.pending, 0)} pending proposals`);
     }
-    const hint = "Find the clients that send so many requests, for example because they create consumers in a loop.";
-    return finding("D15", "warning", { title: "JetStream API requests pile up.", evidence: waiting, hint });
+    const hint = "Identify the clients that send the requests. One possible cause is creating consumers in a loop.";
+    return finding("D15", "warning", { title: "JetStream API requests are queuing up.", evidence: waiting, hint });
   },
 };
 
 /** D16: servers whose clocks differ. */
 export const checkClocks: Check = {
   id: "D16",
-  title: "the servers' clocks",
+  title: "clock skew",
   needs: ["system-account"],
   examine: ({ later }) => {
     const skews = later.servers.flatMap(({ name, clockSkewMs }) =>
@@ -37,7 +37,7 @@ export const checkClocks: Check = {
     // If all differ by the same time, the clock of this computer is wrong.
     if (all.length === 0 || Math.max(...all) - Math.min(...all) < skewMs) return [];
     return finding("D16", "warning", {
-      title: "The clocks of the servers differ.",
+      title: "Server clocks are out of sync.",
       evidence: skews.map(({ name, clockSkewMs }) => `${name}: ${(clockSkewMs / 1000).toFixed(1)} s`),
       hint: "Synchronise the clocks of all servers.",
     });
@@ -47,23 +47,23 @@ export const checkClocks: Check = {
 /** D17: servers that do not answer. */
 export const checkAnswers: Check = {
   id: "D17",
-  title: "servers that do not answer",
+  title: "server reachability",
   needs: ["system-account"],
   examine: ({ later }) => {
     const silent = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
     const mute = later.servers
       .filter(({ answers, health }) => answers === true && !isKnown(health))
-      .map(({ name }) => `${name}: answers, but does not report its health`);
+      .map(({ name }) => `${name}: reachable, but did not report its health`);
     return [
       ...finding("D17", "critical", {
-        title: "These servers do not answer.",
+        title: "Some servers are unreachable.",
         evidence: silent,
-        hint: "Start them again with their disks. Remove a server only when it will never come back.",
+        hint: "Restart the servers with their existing data. Remove a server only if it is permanently lost.",
       }),
       ...finding("D17", "warning", {
-        title: "These servers answer only some requests.",
+        title: "Some servers are responding to only some requests.",
         evidence: mute,
-        hint: "Check whether they are overloaded.",
+        hint: "Check whether the servers are overloaded.",
       }),
     ];
   },
@@ -78,30 +78,29 @@ const many = 1_000;
 /** D20: servers whose failure causes very many elections and copies. */
 export const checkLoad: Check = {
   id: "D20",
-  title: "replicated streams and consumers on one server",
+  title: "HA assets per server",
   needs: ["system-account"],
   examine: ({ later }) =>
     finding("D20", "info", {
-      title:
-        "These servers have very many replicated streams and consumers: when one fails, elections and copying take long.",
+      title: "Some servers host a large number of replicated streams and consumers, which slows down failover.",
       evidence: later.servers.flatMap(({ name, jetstream }) =>
         isKnown(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
       ),
-      hint: `Spread them over more servers, or give consumers that do not need more one replica. Use a long ${Flag.goneAfter}.`,
+      hint: `Add servers, or use one replica for consumers that do not need more. Set a high ${Flag.goneAfter} value.`,
     }),
 };
 
 /** D18: monitoring ports that others can reach. They have no access control. */
 export const checkMonitoring: Check = {
   id: "D18",
-  title: "monitoring ports that are open to all",
+  title: "exposed monitoring ports",
   needs: ["monitoring"],
   examine: (_, { monitoring = [] }) => {
     const open = monitoring.filter(({ host }) => !/^(?:127\.|localhost$|::1$|\[::1\]$)/.test(host));
     return finding("D18", "info", {
-      title: "Other machines can reach the monitoring port of these servers, which has no access control.",
+      title: "The unauthenticated monitoring port is reachable from other hosts.",
       evidence: open.map(({ server, host, port }) => `${server}: ${host}:${port}`),
-      hint: "It shows accounts, streams and clients. Limit who can reach it, or listen on 127.0.0.1.",
+      hint: "The monitoring port exposes accounts, streams and clients. Restrict access or bind it to 127.0.0.1.",
     });
   },
 };
@@ -109,7 +108,7 @@ export const checkMonitoring: Check = {
 /** D13: known faults of the server versions that can lose data. Only advice, because they are rare. */
 export const checkVersions: Check = {
   id: "D13",
-  title: "known faults of the server versions",
+  title: "known nats-server bugs",
   needs: ["system-account"],
   examine: ({ later }) => {
     const seen = later.servers.flatMap(({ name, version }) => (isKnown(version) ? [{ name, version }] : []));

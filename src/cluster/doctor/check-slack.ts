@@ -1,4 +1,5 @@
 import { shortCommaList } from "../../text/text.ts";
+import { serverRequirement } from "../change/group-facts.ts";
 import { livingPeers } from "../diagnose/diagnose-stream.ts";
 import { candidates } from "../plan/candidates.ts";
 import { bareView, serversOfKind, type View } from "../plan/view.ts";
@@ -13,7 +14,7 @@ import { type Check, type Finding, finding, streamLabel } from "./finding.ts";
  */
 export const checkSingleCopies: Check = {
   id: "D1",
-  title: "streams with one replica, or an even number of them",
+  title: "replica counts",
   needs: [],
   examine: ({ later }) => {
     const configs = allStreams(later).flatMap((stream) => {
@@ -32,29 +33,27 @@ export const checkSingleCopies: Check = {
     return [
       ...finding("D1", "info", {
         title: standalone
-          ? "These streams have one copy: it is lost with the server's disk."
-          : "These streams have one copy: it is lost with the disk of its server, and also if that server is removed.",
+          ? "Some streams have a single replica. A disk failure would destroy their data."
+          : "Some streams have a single replica. A disk failure or the removal of their server would destroy their data.",
         evidence: single.map(({ label }) => label),
         hint: standalone
-          ? "Back them up on a schedule."
-          : "Back them up on a schedule, or give important ones three replicas.",
+          ? "Schedule regular backups."
+          : "Schedule regular backups, or use three replicas for important streams.",
       }),
       ...finding("D1", "info", {
-        title: "These streams are in the memory of one server: they are empty after its restart.",
+        title: "Some single-replica streams use memory storage. A server restart would destroy their data.",
         evidence: memory.map(({ label }) => label),
-        hint: "Store them in files, or make sure that you can lose their messages.",
+        hint: "Use file storage unless the messages are disposable.",
       }),
       ...finding("D1", "info", {
-        title:
-          "These consumers have one replica: they lose their position with their server, and then skip or repeat messages.",
+        title: "Some consumers have a single replica. If their server is lost, they will skip or redeliver messages.",
         evidence: consumers,
-        hint: "Set their num_replicas to 0, so that they have as many replicas as their stream.",
+        hint: "Set num_replicas to 0 on the consumers to inherit the stream's replica count.",
       }),
       ...finding("D1", "info", {
-        title:
-          "These streams have an even number of replicas: they survive no more failures than with one replica less.",
+        title: "Some streams have an even number of replicas, which does not improve fault tolerance.",
         evidence: even.map(({ label, replicas }) => `${label}: R${replicas}`),
-        hint: "Scale them to an odd number. R2 stops taking messages as soon as one of its servers is down.",
+        hint: "Use an odd number of replicas. An R2 stream stops accepting messages when either server is down.",
       }),
     ];
   },
@@ -63,7 +62,7 @@ export const checkSingleCopies: Check = {
 /** D5: what stops working if one more server fails, and which replicas no other server could take. */
 export const checkSlack: Check = {
   id: "D5",
-  title: "what one more failure would stop",
+  title: "fault tolerance",
   needs: ["system-account"],
   examine: (clusterState, { now }) => {
     const { later } = clusterState;
@@ -74,7 +73,7 @@ export const checkSlack: Check = {
         return answers === true && isKnown(meta.peers) && meta.peers.some((peer) => peer.name === name);
       }).length;
       if (up === meta.quorumNeeded && meta.size > 1) {
-        evidence.push(`meta group: ${up} of ${meta.size} members are up, and ${up} are needed`);
+        evidence.push(`meta group: ${up} of ${meta.size} members online, quorum ${up}`);
       }
     }
     const onTheEdge = allStreams(later).filter((stream) => {
@@ -84,13 +83,13 @@ export const checkSlack: Check = {
     if (onTheEdge.length > 0) {
       // D7 lists each of them.
       const some = shortCommaList(onTheEdge.map(streamLabel));
-      evidence.push(`streams with only as many replicas as their quorum needs: ${some}`);
+      evidence.push(`streams at minimum quorum: ${some}`);
     }
     if (evidence.length === 0) return irreplaceable(clusterState, now);
     return finding("D5", "critical", {
-      title: "If one more server fails, this stops working.",
+      title: "One more server failure will cause a loss of quorum.",
       evidence,
-      hint: "Bring the missing servers back before you restart, upgrade or move anything.",
+      hint: "Recover the missing servers before any restart, upgrade or stream move.",
     });
   },
 };
@@ -115,17 +114,14 @@ function irreplaceable(clusterState: ClusterState, now: string): readonly Findin
     });
     if (needs.length === 0) return [];
     const keys = needs.map(({ key }) => key);
-    return [`${name}: ${shortCommaList(keys, 3)}; needed then: ${wanted(needs[0]?.need)}`];
+    return [`${name}: ${shortCommaList(keys, 3)} (requires ${serverRequirement(needs[0]?.need)})`];
   });
   return finding("D5", "info", {
-    title: "If one of these servers is lost, no other server can take its replicas of these streams.",
+    title: "No spare server is available to take over replicas if a server is lost.",
     evidence,
-    hint: "A server that can return under its name needs no spare one. Otherwise make sure that you can add one quickly.",
+    hint: "Make sure you can quickly add a server, or rebuild a lost server under the same name.",
   });
 }
-
-const wanted = (need: string | undefined): string =>
-  need === undefined || need === "any server of the cluster" ? "one more server" : `one more server ${need}`;
 
 function without(view: View, server: string): View {
   return { ...view, servers: new Map([...view.servers].filter(([, { name }]) => name !== server)) };

@@ -7,7 +7,7 @@ const little = 0.1;
 /** D12: servers whose JetStream is off, short of storage, or unhealthy by their own report. */
 export const checkStorage: Check = {
   id: "D12",
-  title: "storage and health of JetStream on every server",
+  title: "JetStream storage and health",
   needs: ["system-account"],
   examine: ({ later }) => {
     const { servers, meta } = later;
@@ -18,26 +18,28 @@ export const checkStorage: Check = {
     const full = servers.flatMap(({ name, jetstream }) => {
       if (!isKnown(jetstream) || !jetstream.enabled || jetstream.maxStorage <= 0) return [];
       const part = jetstream.freeStorage / jetstream.maxStorage;
-      return part < little ? [`${name}: ${(part * 100).toFixed(1)} % of its limit is free`] : [];
+      return part < little ? [`${name}: ${(part * 100).toFixed(1)}% of the storage limit is free`] : [];
     });
     const unwell = servers.flatMap(({ name, health }) =>
       isKnown(health) && !health.ok ? health.errors.map((error) => `${name}: ${error}`) : [],
     );
     return [
       ...finding("D12", "critical", {
-        title: "JetStream is off on members of the meta group.",
+        title: "JetStream is disabled on members of the meta group.",
         evidence: off.map(({ name }) => name),
-        hint: "The server's log says why: no storage left, a failed write, or a removal. Fix that, then restart the server.",
+        hint:
+          "Check the server log for the cause (full disk, write error or peer removal). Fix it and restart the " +
+          "server.",
       }),
       ...finding("D12", "warning", {
-        title: "Servers report that they are not healthy.",
+        title: "Some servers are failing their health checks.",
         evidence: unwell,
-        hint: "Read their logs.",
+        hint: "Check the server logs.",
       }),
       ...finding("D12", "warning", {
-        title: "Servers have little storage left: replicas of a lost server may not fit there.",
+        title: "Some servers are low on storage and may be unable to take over replicas from a failed server.",
         evidence: full,
-        hint: "Add storage and raise max_file_store, or delete what is not needed.",
+        hint: "Add storage and raise max_file_store, or delete unneeded data.",
       }),
     ];
   },
@@ -49,22 +51,22 @@ export const checkStorage: Check = {
  */
 export const checkDurability: Check = {
   id: "D3",
-  title: "how long acknowledged messages are only in memory",
+  title: "disk sync interval",
   needs: ["system-account"],
   examine: ({ later }) => {
     const lazy = later.servers.flatMap(({ name, jetstream }) => {
       if (!isKnown(jetstream) || !jetstream.enabled || !isKnown(jetstream.syncIntervalMs)) return [];
       const seconds = jetstream.syncIntervalMs / 1000;
-      return seconds > 0 ? [`${name}: synced every ${seconds} s`] : [];
+      return seconds > 0 ? [`${name}: syncs every ${seconds} s`] : [];
     });
     return finding("D3", "info", {
       title: later.sight.standalone
-        ? "A power cut loses messages that were acknowledged since the last sync."
-        : "A power cut that takes all replicas of a stream at once loses messages that were acknowledged.",
+        ? "A power failure would lose messages acknowledged since the last disk sync."
+        : "A simultaneous power failure on all replicas of a stream would lose acknowledged messages.",
       evidence: lazy,
       hint: later.sight.standalone
-        ? "If you cannot accept that, set sync_interval: always."
-        : "Spread the replicas over places that do not fail together. If that is not enough, set sync_interval: always.",
+        ? "To sync every write to disk, set sync_interval: always."
+        : "Spread replicas across failure domains. For stronger durability, set sync_interval: always.",
     });
   },
 };

@@ -25,7 +25,7 @@ describe("what the doctor does not report, and does not check", () => {
   it("D2: ignores a backup that is not proven, of another account, or possibly of another account", () => {
     const missing = (probe: Probe, ...backups: readonly UsableBackup[]): readonly string[] =>
       examine(sketchClusterState(probe, probe), { now, backups })
-        .findings.filter(({ id, title }) => id === "D2" && title.includes("no proven backup"))
+        .findings.filter(({ id, title }) => id === "D2" && title.includes("no verified backup"))
         .flatMap(({ evidence }) => evidence);
     assert.deepEqual(missing(healthy, backup(10)), []);
     assert.deepEqual(missing(healthy, { ...backup(10), account: null }), []);
@@ -97,7 +97,7 @@ describe("what the doctor does not report, and does not check", () => {
     const why = (id: string): string => skipped.find((check) => check.id === id)?.why ?? "";
     assert.match(why("D3"), /system account/);
     assert.match(why("D2"), /--backups/);
-    assert.match(why("D10"), /from the second run on/);
+    assert.match(why("D10"), /from an earlier run; unavailable with --no-ledger/);
     assert.match(why("D11"), /--deep/);
   });
 });

@@ -13,7 +13,7 @@ import {
 } from "../../../test/support/sketch-health.ts";
 
 const cases: readonly DoctorCase[] = [
-  { title: "lazy sync", later: healthy, id: "D3", severity: "info", evidence: /^n1: synced every 120 s$/ },
+  { title: "lazy sync", later: healthy, id: "D3", severity: "info", evidence: /^n1: syncs every 120 s$/ },
   {
     title: "no meta leader",
     later: withMeta({ leader: null, whyNoLeader: "nobody knows one" }),
@@ -26,14 +26,14 @@ const cases: readonly DoctorCase[] = [
     later: withMeta({ size: 4, quorumNeeded: 3, peers: [...three.map((name) => sketchPeer(`+${name}`)), ghost] }),
     id: "D6",
     severity: "warning",
-    evidence: /^peer id 44jzkV9D$/,
+    evidence: /^peer ID 44jzkV9D$/,
   },
   {
     title: "an even number of members",
     later: withMeta({ size: 4, quorumNeeded: 3 }),
     id: "D6",
     severity: "warning",
-    evidence: /^4 members, 3 are needed$/,
+    evidence: /^4 members, quorum 3$/,
   },
   {
     title: "a server that came back after its removal",
@@ -47,7 +47,7 @@ const cases: readonly DoctorCase[] = [
     later: withMeta({ rescue: true, quorumNeeded: 1 }),
     id: "D6",
     severity: "critical",
-    evidence: /^1 of 3 members are enough for now$/,
+    evidence: /^temporary quorum: 1 of 3 members$/,
   },
   {
     title: "JetStream that is off",
@@ -61,7 +61,7 @@ const cases: readonly DoctorCase[] = [
     later: withServers({ jetstream: { ...jetstreamOf(healthy), freeStorage: 1e7 } }),
     id: "D12",
     severity: "warning",
-    evidence: /^n1: 1\.0 % of its limit is free$/,
+    evidence: /^n1: 1\.0% of the storage limit is free$/,
   },
   {
     title: "an unwell server",
@@ -82,14 +82,14 @@ const cases: readonly DoctorCase[] = [
     later: withMeta({ pending: 5_000 }),
     id: "D15",
     severity: "warning",
-    evidence: /^meta leader: 5000 proposals$/,
+    evidence: /^meta leader: 5000 pending proposals$/,
   },
   {
     title: "requests that wait",
     later: withServers({ jetstream: { ...jetstreamOf(healthy), pendingApi: 5_000 } }),
     id: "D15",
     severity: "warning",
-    evidence: /^n1: 5000 requests$/,
+    evidence: /^n1: 5000 pending requests$/,
   },
   {
     title: "a clock that is wrong",
@@ -110,7 +110,7 @@ const cases: readonly DoctorCase[] = [
     later: withServers({ health: { unseen: "no-answer" } }),
     id: "D17",
     severity: "warning",
-    evidence: /^n1: answers, but does not report its health$/,
+    evidence: /^n1: reachable, but did not report its health$/,
   },
   {
     title: "a server that was removed and is a member again",

@@ -58,7 +58,7 @@ const cases: readonly DoctorCase[] = [
     later: sketchProbe(three, [good, sketchStream("S_relight_d9CFA4WvEZKRWLzdJcP0Ki", whole)]),
     id: "D19",
     severity: "warning",
-    evidence: /^APP > S_relight_d9CFA4WvEZKRWLzdJcP0Ki, for S$/,
+    evidence: /^APP > S_relight_d9CFA4WvEZKRWLzdJcP0Ki: temporary stream for S$/,
   },
   {
     title: "all replicas in one zone",
@@ -68,14 +68,14 @@ const cases: readonly DoctorCase[] = [
     },
     id: "D4",
     severity: "warning",
-    evidence: /^APP > S: all 3 replicas at az:a$/,
+    evidence: /^APP > S: all 3 replicas are in az:a$/,
   },
   {
     title: "no slack left",
     later: sketchProbe(["n1", "n2", "!n3"], [{ ...good, replicas: [replica("n1", 10), replica("n2", 10)] }]),
     id: "D5",
     severity: "critical",
-    evidence: /^meta group: 2 of 3 members are up, and 2 are needed$/,
+    evidence: /^meta group: 2 of 3 members online, quorum 2$/,
   },
   {
     title: "streams without slack",
@@ -85,7 +85,7 @@ const cases: readonly DoctorCase[] = [
     ),
     id: "D5",
     severity: "critical",
-    evidence: /^streams with only as many replicas as their quorum needs: APP > EDGE$/,
+    evidence: /^streams at minimum quorum: APP > EDGE$/,
   },
   {
     title: "a stream short of a replica",
@@ -129,7 +129,7 @@ const cases: readonly DoctorCase[] = [
     later: withStream({ replicas: [replica("n1", 0), replica("n2", 500), replica("n3", 0)] }),
     id: "D9",
     severity: "critical",
-    evidence: /^APP > S: n2 has 500 messages, 1 to 500; leader n1 has 0/,
+    evidence: /^APP > S: n2 has 500 messages \(sequences 1 to 500\); leader n1 has 0/,
   },
   {
     title: "a replica that lost messages",
@@ -143,21 +143,21 @@ const cases: readonly DoctorCase[] = [
     later: withStream({ replicas: [replica("n1", 10), replica("n2", 10, 9), replica("n3", 10)] }),
     id: "D9",
     severity: "warning",
-    evidence: /^APP > S: n2 has 9 messages, 1 to 10; leader n1 has 10/,
+    evidence: /^APP > S: n2 has 9 messages \(sequences 1 to 10\); leader n1 has 10/,
   },
   {
     title: "replicas that hold as many messages, of another size",
     later: withStream({ replicas: [replica("n1", 10), replica("n2", 10, 10, 0, 999), replica("n3", 10)] }),
     id: "D9",
     severity: "warning",
-    evidence: /^APP > S: n2 has .*, 999 bytes; leader n1 has .*, 1000 bytes$/,
+    evidence: /^APP > S: n2 has .*, 999 bytes\); leader n1 has .*, 1000 bytes\)$/,
   },
   {
     title: "a stream that no other server can take a replica of",
     later: healthy,
     id: "D5",
     severity: "info",
-    evidence: /^n1: APP > S; needed then: one more server in cluster C$/,
+    evidence: /^n1: APP > S \(requires a server in cluster C\)$/,
   },
   {
     title: "a stream in no backup",
@@ -173,7 +173,7 @@ const cases: readonly DoctorCase[] = [
     background: { backups: [{ ...backup(7), takenAt: "2025-12-30T00:00:00Z" }] },
     id: "D2",
     severity: "warning",
-    evidence: /^APP > S: 60 h old, lacks the last 3 sequences/,
+    evidence: /^APP > S: 60 h old, 3 sequence numbers behind/,
   },
   {
     title: "a stream that ends before its backup does",
@@ -181,7 +181,7 @@ const cases: readonly DoctorCase[] = [
     background: { backups: [backup(500)] },
     id: "D2",
     severity: "critical",
-    evidence: /^APP > S: ends at 10, but its backup of .* ends at 500$/,
+    evidence: /^APP > S: last sequence is 10, but 500 in the backup from .*$/,
   },
   {
     title: "an R1 stream that was created again, empty",

@@ -76,16 +76,16 @@ export function examine(
 }
 
 const reasons: Readonly<Record<Need, string>> = {
-  "system-account": "needs a credential of the system account",
-  "two-looks": "needs two probes, some seconds apart",
-  ledger: `needs the ledger of an earlier run, so it works from the second run on, and not with ${Flag.noLedger}`,
-  backups: `needs the backups: ${Flag.backups} <dir>`,
-  content: `needs every replica to be read: ${Flag.deep}`,
-  monitoring: "needs the servers to report where they listen",
+  "system-account": "requires system account credentials",
+  "two-looks": "requires two probes",
+  ledger: `requires a cluster ledger from an earlier run; unavailable with ${Flag.noLedger}`,
+  backups: `requires ${Flag.backups} <dir>`,
+  content: `requires ${Flag.deep}`,
+  monitoring: "the servers did not report their monitoring ports",
 };
 
 /** Ledgers are found by the name of the cluster, and a standalone server has none. */
-const standaloneLedger = `needs the ledger of an earlier run, which a standalone server has only with ${Flag.ledger} <file>`;
+const standaloneLedger = `on a standalone server, requires ${Flag.ledger} <file> from an earlier run`;
 
 function lacks({ earlier, later }: ClusterState, background: Background, need: Need): boolean {
   switch (need) {

@@ -66,7 +66,10 @@ export async function aimConsumer(options: AimOptions): Promise<AimedConsumer | 
     others.add(leader);
     await consumer.remove();
   }
-  return { kind: "missed", reason: `no consumer was placed on it, only on ${[...others].sort().join(", ")}` };
+  return {
+    kind: "missed",
+    reason: `could not create a consumer on this server (consumers were placed on ${[...others].sort().join(", ")})`,
+  };
 }
 
 function create({ api, stream, limits, from }: AimOptions, name: string): Promise<ConsumerInfo> {

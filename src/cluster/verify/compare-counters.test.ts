@@ -67,17 +67,17 @@ describe("compareCounters", () => {
 
   it("finds a server that answers but lacks its replica in both probes", () => {
     const found = compare(probeOf([replica("n1"), replica("n2")]));
-    assert.equal(found.reason, "n3 answers, but has no replica of it");
+    assert.equal(found.reason, "n3 is online but has no replica of the stream");
     assert.equal(compare(probeOf([replica("n1"), replica("n2")]), null).verdict, "unproven");
   });
 
   it("does not prove a stream with a silent server, with no or two leaders, or without the system account", () => {
     const silent = compare(probeOf([replica("n1"), replica("n2")], {}, ["n1", "n2", "!n3"]));
     assert.equal(silent.verdict, "unproven");
-    assert.match(silent.reason, /^n3 did not report its replica/);
+    assert.match(silent.reason, /^no replica state received from n3/);
     const all = three.map((name) => replica(name));
-    assert.match(compare(probeOf(all, { leader: null })).reason, /it has no leader/);
-    assert.match(compare(probeOf(all, { claimants: ["n1", "n2"] })).reason, /both claim to lead/);
+    assert.match(compare(probeOf(all, { leader: null })).reason, /has no leader/);
+    assert.match(compare(probeOf(all, { claimants: ["n1", "n2"] })).reason, /claim to be the leader \(n1, n2\)/);
     assert.match(compare(probeOf({ unseen: "no-system-credential" })).reason, /system account/);
   });
 });

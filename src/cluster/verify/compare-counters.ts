@@ -29,10 +29,7 @@ export function compareCounters(clusterState: ClusterState, seen: ObservedStream
   if (verdict === "damaged") return { ...result, verdict, reason: faults.join("; ") };
   const why = whyUnproven(stream, replicas);
   if (why !== null) return { ...result, verdict: "unproven", reason: why };
-  const reason =
-    replicas.length === 1
-      ? "there is only one replica, so there is nothing to compare it with"
-      : "all replicas have the same counters";
+  const reason = replicas.length === 1 ? "single replica, nothing to compare" : "counters match on all replicas";
   return { ...result, verdict: "proven", reason };
 }
 
@@ -47,11 +44,11 @@ function withOnlyReplica(stream: ObservedStream): ObservedStream {
 }
 
 function whyUnproven(stream: ObservedStream, replicas: readonly VerifiedReplica[]): string | null {
-  if (stream.claimants.length > 1) return `${stream.claimants.join(" and ")} both claim to lead it`;
-  if (knownOr(stream.leader, null) === null) return "it has no leader";
-  if (!isKnown(stream.replicas)) return "only the system account can see the counters of each replica";
+  if (stream.claimants.length > 1) return `multiple servers claim to be the leader (${stream.claimants.join(", ")})`;
+  if (knownOr(stream.leader, null) === null) return "the stream has no leader";
+  if (!isKnown(stream.replicas)) return "comparing replica counters requires system account credentials";
   const mute = replicas.filter(({ counted }) => counted === null).map(({ server }) => server);
-  if (mute.length > 0) return `${mute.join(", ")} did not report its replica`;
+  if (mute.length > 0) return `no replica state received from ${mute.join(", ")}`;
   const unsettled = replicas.filter(({ verdict }) => verdict === "unproven").map(({ server }) => server);
   return unsettled.length > 0 ? `${unsettled.join(", ")} did not catch up with the leader` : null;
 }
@@ -68,7 +65,7 @@ function judgeReplica(
   const counters = differences.map(differenceText);
   // The server of a new replica may hold nothing of it for a moment, so both probes must show that it is missing.
   if (!own && leader && answers(probe, server) && before && !replicaOn(before, server)) {
-    counters.push("answers, but has no replica of it");
+    counters.push("is online but has no replica of the stream");
   }
   const settled = isAbreast(stream, server) && (!own || !leader || isLikeLeader(own, leader));
   const counted = own
@@ -88,7 +85,7 @@ function judgeReplica(
 }
 
 function peersOf({ peers, leader }: ObservedStream): readonly string[] {
-  const named = knownOr(peers, []).flatMap(({ name, peer }) => [name ?? `the unknown peer ${peer}`]);
+  const named = knownOr(peers, []).flatMap(({ name, peer }) => [name ?? `unknown peer ${peer}`]);
   const led = knownOr(leader, null);
   return named.length > 0 || led === null ? named : [led];
 }

@@ -38,7 +38,7 @@ it("finds mirrors that are ahead or have other messages, and no mirror that only
     found.map(({ stream, text }) => `${stream}: ${text}`),
     [
       "AHEAD_MIRROR: it ends at 30, but its origin AHEAD at 5, so it will miss the next 25 messages",
-      "OTHER_MIRROR: its message 30 is not that of its origin OTHER",
+      "OTHER_MIRROR: message 30 differs from origin stream OTHER",
     ],
   );
   assert.deepEqual(mirrorsAhead(clusterState), found.slice(0, 1));

@@ -57,5 +57,5 @@ async function compare(api: JetStreamApi, pair: MirrorPair, mirrors: number): Pr
   );
   const samples = Math.min(budget.most, Math.max(budget.fewest, Math.floor(affordable / mirrors)));
   const sequence = await differingSequence(api, { mirror, origin }, samples);
-  return sequence === undefined ? undefined : `its message ${sequence} is not that of its origin ${pair.origin.name}`;
+  return sequence === undefined ? undefined : `message ${sequence} differs from origin stream ${pair.origin.name}`;
 }

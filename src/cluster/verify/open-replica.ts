@@ -25,9 +25,9 @@ export interface NotReadable {
 }
 
 const withoutConsumer = {
-  workqueue: "a work queue does not allow another consumer",
-  limits: "a consumer for each replica would leave no slot of max_consumers free",
-  interest: "a new consumer would count as interest and change which messages the stream keeps",
+  workqueue: "work queue streams do not allow an additional consumer",
+  limits: "temporary consumers would use up max_consumers",
+  interest: "a temporary consumer would affect interest-based retention",
 } as const;
 
 /**
@@ -44,13 +44,13 @@ export async function replicasOf(options: OpenReplicaOptions): Promise<OpenRepli
   }
   const why = withoutConsumer[retention];
   if (!clusterRules([api.serverVersion.text]).batchDirectGet) {
-    return { reason: `${why}, and servers before 2.11 do not say which replica answered a direct get` };
+    return { reason: `${why}, and reading replicas by direct get requires nats-server 2.11 or later` };
   }
   if (!config.allow_direct) {
-    return { reason: `${why}, and its configuration does not allow direct gets (allow_direct)` };
+    return { reason: `${why}, and direct get is disabled (allow_direct)` };
   }
   if (largestPossible(info) + answerOverhead > maxPayload) {
-    return { reason: `${why}, and the answer to a direct get may be too large for a leaf connection` };
+    return { reason: `${why}, and direct get responses may be too large for the leaf node connection` };
   }
   const reads = new DirectReads({ api, stream, replicas, signal, clock });
   return (server) => reads.open(server);
@@ -136,7 +136,7 @@ class ConsumerAccess implements ReplicaAccess {
       const fetched = await fetchBatch(consumer, { batch, maxBytes, silenceMs, signal, clock });
       if (signal?.aborted) throw new RelightError("CANCELLED", `reading "${stream}" was cancelled`);
       if (fetched.end === "large" && batch === 1) {
-        throw new UnreadableReplica("refused", "it has a message that is too large for a leaf connection");
+        throw new UnreadableReplica("refused", "a message is too large for the leaf node connection");
       }
       if (fetched.end !== "gone" || fetched.sequences.length > 0 || attempt === asks) return fetched;
       await pause(this.#options, 50);
@@ -207,6 +207,9 @@ class DirectReads {
       if (server !== null) this.#kept.set(server, { question, fetched });
       others.add(server ?? "an unknown server");
     }
-    throw new UnreadableReplica("missed", `it answered no direct get; these did: ${[...others].sort().join(", ")}`);
+    throw new UnreadableReplica(
+      "missed",
+      `the replica did not respond to direct get requests (responses came from ${[...others].sort().join(", ")})`,
+    );
   }
 }

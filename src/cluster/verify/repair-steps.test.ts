@@ -44,7 +44,7 @@ describe("the steps of a repair", () => {
     const steps = repairSteps(verified(["proven", "damaged", "proven"]), clusterState());
     assert.equal(steps.length, 5);
     assert.match(steps[0] ?? "", /relight stream backup S /);
-    assert.match(steps[1] ?? "", /nats-server of n2, and only that one/);
+    assert.match(steps[1] ?? "", /nats-server on n2 only/);
     assert.match(steps[2] ?? "", /APP\/streams\/S\/msgs and \*\/_js_\/S-S$/);
     assert.match(steps[4] ?? "", /relight cluster verify --deep --stream APP\/S$/);
   });
@@ -78,18 +78,21 @@ describe("the steps of a repair", () => {
 
   it("stops no server while the quorum needs it, and repairs two replicas one after the other", () => {
     const [wait, ...more] = repairSteps(verified(["proven", "damaged", "unproven"]), clusterState());
-    assert.match(wait ?? "", /^Stop no server yet. When the stream is current on n3/);
+    assert.match(wait ?? "", /^Do not stop any server yet. Wait for n3 to catch up/);
     assert.deepEqual(more, []);
     const two = repairSteps(verified(["proven", "damaged", "damaged"]), clusterState());
-    assert.match(two.join("\n"), /server of n2[\s\S]*Go on only when this calls n2 ok[\s\S]*server of n3/);
+    assert.match(two.join("\n"), /server on n2[\s\S]*Confirm that n2 is reported as ok[\s\S]*server on n3/);
   });
 
   it("first makes a whole replica lead, by name if the version can", () => {
     const led = verified(["damaged", "proven", "proven"]);
     assert.match(repairSteps(led, clusterState())[0] ?? "", /step-down S --preferred n2$/);
-    assert.match(repairSteps(led, clusterState("2.10.26"))[0] ?? "", /^Make a whole replica lead: .* step-down S$/);
+    assert.match(
+      repairSteps(led, clusterState("2.10.26"))[0] ?? "",
+      /^Move leadership to an intact replica: .* step-down S$/,
+    );
     const two = verified(["damaged", "damaged", "proven"]);
-    assert.match(repairSteps(two, clusterState("2.10.26"))[0] ?? "", /^Repeat this until n3 leads: .* step-down S$/);
+    assert.match(repairSteps(two, clusterState("2.10.26"))[0] ?? "", /^Repeat until n3 is the leader: .* step-down S$/);
   });
 
   it("replaces the replica if another server can take it, so that nobody has to touch a disk", () => {
@@ -97,7 +100,7 @@ describe("the steps of a repair", () => {
       verified(["proven", "damaged", "proven"]),
       clusterState("2.15.1", "file", [...three, "n4"]),
     );
-    assert.match(steps[1] ?? "", /n4 can take it: relight stream cluster peer-remove S n2$/);
+    assert.match(steps[1] ?? "", /n4 is available\): relight stream cluster peer-remove S n2$/);
     assert.equal(steps.length, 3);
     // Not where too few are left that are whole.
     const two = repairSteps(
@@ -109,7 +112,7 @@ describe("the steps of a repair", () => {
 
   it("CV-08: deletes nothing if no replica is whole", () => {
     const steps = repairSteps(verified(["damaged", "damaged", "unproven"]), clusterState());
-    assert.match(steps[0] ?? "", /^Delete nothing: no replica is proven whole/);
+    assert.match(steps[0] ?? "", /^Do not delete any replica\. None is verified as intact/);
     assert.ok(!steps.some((step) => /move|stop/i.test(step)));
   });
 
@@ -117,15 +120,18 @@ describe("the steps of a repair", () => {
     const content = { firstSeq: 1, lastSeq: 10, messages: 10, sampled: true, tookMs: 5 };
     assert.match(
       repairSteps(verified(["proven", "damaged", "proven"], { content }), clusterState())[0] ?? "",
-      /only a sample was read/,
+      /Only a sample was read/,
     );
     const counted = repairSteps(verified(["proven", "damaged", "proven"], { content: null }), clusterState());
-    assert.deepEqual(counted, ["Read what each replica really holds: relight cluster verify --deep --stream APP/S"]);
+    assert.deepEqual(counted, ["Compare the messages on each replica: relight cluster verify --deep --stream APP/S"]);
   });
 
   it("restores a stream with only one replica", () => {
     const steps = repairSteps(verified(["damaged"]), clusterState());
-    assert.match(steps.join("\n"), /^Only a backup has .*: relight restore latest APP\/S --if-exists side-by-side$/m);
+    assert.match(
+      steps.join("\n"),
+      /^The damaged messages can only be recovered from a backup.*: relight restore latest APP\/S --if-exists side-by-side$/m,
+    );
   });
 
   it("restarts the server of a replica in memory", () => {

@@ -44,7 +44,7 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState, f
   if (first === undefined) return [];
   const key = account === nameless ? stream : streamKey(account, stream);
   const verify = shellCommand`relight cluster verify --deep --stream ${key} ${{ typed: flags.cluster }}`;
-  if (verified.content === null) return [`Read what each replica really holds: ${verify}`];
+  if (verified.content === null) return [`Compare the messages on each replica: ${verify}`];
   // With the user of another account, a command would change that account's stream of the same name.
   const isFirstAccount = knownOr(later.sight.account, nameless) === account;
   const own = { typed: isFirstAccount ? flags.account : [Flag.context, `<context of account ${account}>`] };
@@ -53,12 +53,14 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState, f
   const time = later.takenAt.replace(/[-:]|\.\d+/g, "");
   const backUp = (label: string): string =>
     shellCommand`relight stream backup ${stream} ./${stream}-${label}-${time} ${{ typed: own.typed }}`;
-  const salvage = `Before anything else, back up what can be read: ${backUp("damaged")}`;
+  const salvage = `Back up the readable messages first: ${backUp("damaged")}`;
   // A merge takes a message that is missing in the middle for a deleted one, and a replacement fails at its safety backup.
   if (replicas.length === 1) {
     return [
-      `Only a backup has the damaged messages. Restore it beside the stream, which deletes nothing: ${shellCommand`relight restore latest ${key} --if-exists side-by-side ${own}`}`,
-      `If that copy lacks them too, restore an older one of these instead of "latest": ${shellCommand`relight snapshots ${own}`}`,
+      "The damaged messages can only be recovered from a backup. Restore one as a separate stream (deletes " +
+        `nothing): ${shellCommand`relight restore latest ${key} --if-exists side-by-side ${own}`}`,
+      'If the messages are also missing there, replace "latest" with an older snapshot from: ' +
+        `${shellCommand`relight snapshots ${own}`}`,
     ];
   }
   // Only a replica that was read to its end counts as whole. Equal counters do not prove equal content.
@@ -67,22 +69,22 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState, f
     .map(({ server }) => server);
   if (whole.length === 0) {
     return [
-      "Delete nothing: no replica is proven whole, and each may have messages that the others lack.",
+      "Do not delete any replica. None is verified as intact, and each may contain unique messages.",
       salvage,
       "Compare the stream with the last good backup: relight archive info <dir>",
     ];
   }
   if (verified.content.sampled) {
     return [
-      "Delete nothing: only a sample was read, which does not prove any replica whole.",
+      "Do not delete any replica. Only a sample was read, so none is verified as intact.",
       salvage,
-      `Read all of it: ${verify}`,
+      `Run a full check: ${verify}`,
     ];
   }
   // Without them, the stream may have no quorum while the damaged replica is away.
   const unread = replicas.filter(({ verdict }) => verdict === "unproven").map(({ server }) => server);
   if (unread.length > 0 && whole.length < quorumOf(replicas.length)) {
-    return [`Stop no server yet. When the stream is current on ${nameList(unread)}, read it again: ${verify}`];
+    return [`Do not stop any server yet. Wait for ${nameList(unread)} to catch up, then rerun: ${verify}`];
   }
   const steps: string[] = [];
   if (leader === null || !whole.includes(leader)) {
@@ -91,27 +93,29 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState, f
     );
     const stepDown = shellCommand`relight stream cluster step-down ${stream} --preferred ${preferredLeader ? whole[0] : undefined} ${ownAndSystem}`;
     const mayMiss = !preferredLeader && whole.length < replicas.length - 1;
-    steps.push(
-      `${mayMiss ? `Repeat this until ${whole.join(" or ")} leads` : "Make a whole replica lead"}: ${stepDown}`,
-    );
+    const goal = mayMiss ? `Repeat until ${whole.join(" or ")} is the leader` : "Move leadership to an intact replica";
+    steps.push(`${goal}: ${stepDown}`);
   }
-  steps.push(`Back it up from its leader, which is whole: ${backUp("before")}`);
+  steps.push(`Back up the stream from the intact leader: ${backUp("before")}`);
   const taker = takerOf(verified, later);
   // The others have a quorum without the damaged replica, so the cluster can replace it.
   if (taker !== null && bad.length === 1 && whole.length >= quorumOf(replicas.length)) {
     return [
       ...steps,
-      `Replace the replica on ${first.server}; ${taker} can take it: ${shellCommand`relight stream cluster peer-remove ${stream} ${first.server} ${{ typed: ownAndSystem.typed }}`}`,
-      `Check that the stream is whole: ${verify}`,
+      `Replace the replica on ${first.server} (${taker} is available): ` +
+        `${shellCommand`relight stream cluster peer-remove ${stream} ${first.server} ${{ typed: ownAndSystem.typed }}`}`,
+      `Verify the repair: ${verify}`,
     ];
   }
   const seen = streamIn(later, account, stream);
   for (const replica of bad) {
     const check =
-      replica === bad.at(-1) ? "Check that the stream is whole" : `Go on only when this calls ${replica.server} ok`;
+      replica === bad.at(-1)
+        ? "Verify the repair"
+        : `Confirm that ${replica.server} is reported as ok before you continue`;
     steps.push(
       ...repair(replica, verified, seen, time),
-      `${check}, and repeat that while ${replica.server} catches up: ${verify}`,
+      `${check} (retry while ${replica.server} catches up): ${verify}`,
     );
   }
   return steps;
@@ -133,21 +137,23 @@ function repair(
   time: string,
 ): readonly string[] {
   if (seen && isKnown(seen.config) && seen.config.storage === "memory") {
-    return [`Restart the nats-server of ${server}: its replica is only in memory, and is then copied again.`];
+    return [`Restart nats-server on ${server}. The in-memory replica will resync automatically.`];
   }
   const group = seen ? knownOr(seen.raftGroup, null) : null;
   const messages = `${account}/streams/${stream}/msgs`;
-  let move = `Move two directories of its <store_dir>/jetstream away: ${messages} and */_js_/${group ?? "S-… (the raft_group of the stream)"}`;
+  let move =
+    `Move these two directories out of <store_dir>/jetstream: ${messages} and ` +
+    `*/_js_/${group ?? "S-… (the raft_group of the stream)"}`;
   if (directory?.startsWith("/") && group !== null) {
     // A server takes each directory below "jetstream" for an account.
     const aside = shellCommand`${posix.join(directory, "..", `damaged-${group}-${time}`)}`;
     const [store, raftLog] = [shellCommand`${directory}`, shellCommand`${group}`];
     const command = `mkdir ${aside} && mv ${shellCommand`${posix.join(directory, messages)}`} ${store}/*/_js_/${raftLog} ${aside}`;
-    move = `On ${server}, move this replica's messages and Raft log aside: ${command}`;
+    move = `On ${server}, move the replica's messages and Raft log aside: ${command}`;
   }
   return [
-    `Stop the nats-server of ${server}, and only that one.`,
+    `Stop nats-server on ${server} only.`,
     move,
-    "Start it again: it then copies the stream from the leader.",
+    "Start the server again. The replica will resync from the leader.",
   ];
 }

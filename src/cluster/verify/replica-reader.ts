@@ -118,7 +118,7 @@ export class ReplicaReader implements AsyncDisposable {
     if (this.#holes > holesMeasured) {
       throw new UnreadableReplica(
         "lost",
-        `it stopped sending ${this.#holes} times, the last time at sequence ${first}`,
+        `the replica stalled ${this.#holes} times, most recently at sequence ${first}`,
       );
     }
     if (await this.#givesFrom(first)) return null;
@@ -155,4 +155,4 @@ export class ReplicaReader implements AsyncDisposable {
 }
 
 const unanswered = (sequence: number): UnreadableReplica =>
-  new UnreadableReplica("lost", `it stopped answering at sequence ${sequence}`);
+  new UnreadableReplica("lost", `the replica stopped responding at sequence ${sequence}`);

@@ -78,23 +78,25 @@ export function describeVerified({ verdict, replicas, content }: Omit<VerifiedSt
     const bad = replicas.filter((replica) => replica.verdict === "damaged");
     const parts = bad.map(({ server, unreadable, missing, unlike, counters }) => {
       const facts = [
-        unreadable.length > 0 ? `${messages(unreadable)} cannot be read` : "",
-        missing.length > 0 ? `lacks ${messages(missing)}` : "",
-        unlike.length > 0 ? `differs in ${messages(unlike)}` : "",
-        ...counters.map((text) => `it ${text}`),
+        unreadable.length > 0 ? `${messages(unreadable)} unreadable` : "",
+        missing.length > 0 ? `${messages(missing)} missing` : "",
+        unlike.length > 0 ? `${messages(unlike)} mismatched` : "",
+        ...counters,
       ];
       return `${server}: ${facts.filter((fact) => fact !== "").join(", ")}`;
     });
-    return `${parts.join("; ")}; ${whole === "" ? "no replica is whole" : `whole on ${whole}`}`;
+    return `${parts.join("; ")}; ${whole === "" ? "no intact replica" : `intact on ${whole}`}`;
   }
   if (verdict === "unproven") {
     const why = replicas.find(({ notRead }) => notRead !== null);
-    return why ? `${why.server} was not read: ${why.notRead}` : `${named("unproven")} kept changing`;
+    return why
+      ? `cannot read the replica on ${why.server}: ${why.notRead}`
+      : `the replica on ${named("unproven")} kept changing during the check`;
   }
-  if (content?.sampled) return "the replicas hold the same messages in the parts that were read";
+  if (content?.sampled) return "sampled messages match on all replicas";
   return replicas.length === 1
-    ? "its only replica was read completely"
-    : `${replicas.length} replicas hold the same messages`;
+    ? "the single replica is fully readable"
+    : `messages match on all ${replicas.length} replicas`;
 }
 
 function messages(runs: readonly SequenceRun[]): string {
@@ -108,7 +110,7 @@ function messages(runs: readonly SequenceRun[]): string {
  */
 export function withoutContent(counted: VerifiedStream, reason: string): VerifiedStream {
   const verdict = worstOf([counted.verdict, "unproven"]);
-  const unread = `its content was not read: ${reason}`;
+  const unread = `the messages were not read: ${reason}`;
   return {
     ...counted,
     verdict,

@@ -106,14 +106,14 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       const result = await verify({ streams: ["TIGHT", "ROOMY"] });
       assert.equal(streamOf(result, "ROOMY").content?.messages, 5);
       assert.equal(streamOf(result, "TIGHT").verdict, "unproven");
-      assert.match(streamOf(result, "TIGHT").reason, /no slot of max_consumers free/);
+      assert.match(streamOf(result, "TIGHT").reason, /would use up max_consumers/);
       for (const name of ["TIGHT", "ROOMY"]) await session.api.deleteStream(name);
     });
 
     it("CV-07: reads a stream's only copy only if it is named, because reading a damaged block loses the messages after it", async () => {
       const one = streamOf(await verify(), "ONE");
       assert.equal(one.verdict, "unproven");
-      assert.match(one.reason, /relight stream backup ONE /);
+      assert.match(one.reason, /--stream .*relight stream backup /);
       assert.equal(one.content, null);
     });
 
@@ -132,13 +132,13 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
             ["n1", "n2", "n3"].map((name) => [name, count]),
           );
         }
-        assert.match(shut?.reason ?? "", /does not allow direct gets/);
+        assert.match(shut?.reason ?? "", /direct get is disabled/);
       } else {
         assert.match(
           queue?.reason ?? "",
-          /work queue does not allow another consumer, and servers before 2.11 do not say/,
+          /work queue streams do not allow an additional consumer, .* requires nats-server 2.11/,
         );
-        assert.match(events?.reason ?? "", /would count as interest/);
+        assert.match(events?.reason ?? "", /would affect interest-based retention/);
         assert.deepEqual(
           [queue, events, shut].map((stream) => stream?.content),
           [null, null, null],
@@ -266,7 +266,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
           assert.equal(read, messages - 2 - sequencesIn(unreadable));
         }
       }
-      assert.match(reason, new RegExp(`^${node.name}: [\\d,]+ messages? cannot be read; whole on n\\d, n\\d$`));
+      assert.match(reason, new RegExp(`^${node.name}: [\\d,]+ messages? unreadable; intact on n\\d, n\\d$`));
       await onlyItsOwnConsumers();
       damaged = node;
     });

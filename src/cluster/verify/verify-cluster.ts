@@ -1,6 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { EventContext } from "../../system/context.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
@@ -79,8 +79,8 @@ export function chosenStreams(probe: Probe, typed: readonly string[]): readonly 
   for (const word of wanted) {
     if (all.some((stream) => fits(stream, word))) continue;
     const meant = didYouMean(word, known);
-    throw new RelightError("STREAM_NOT_FOUND", `no stream "${word}" was seen${meant}`, {
-      hint: `Streams that were seen: ${all.map(({ account, name }) => `${account}/${name}`).join(", ") || "none"}.`,
+    throw new RelightError("STREAM_NOT_FOUND", `stream "${word}" not found${meant}`, {
+      hint: `Available streams: ${all.map(({ account, name }) => `${account}/${name}`).join(", ") || "none"}.`,
     });
   }
   return all.filter((stream) => wanted.some((word) => fits(stream, word)));
@@ -99,7 +99,7 @@ async function readContent(
     return { ...counted, verdict, reason: verdict === "damaged" ? `${counted.reason}; not read: ${reason}` : reason };
   };
   if (api === undefined || stream.answer.kind === "not-asked") {
-    return unread(`only its own account can read it; give a credential of account ${stream.account}`);
+    return unread(`reading the messages requires credentials for account ${stream.account}`);
   }
   if (counted.leader === null || stream.claimants.length > 1) return unread(counted.reason);
   // When a server reads a damaged block, it cuts off the messages after the damage. Then they cannot be salvaged from
@@ -107,7 +107,8 @@ async function readContent(
   const copies = counted.replicas.filter((replica) => replica.counted !== null).length;
   if ((copies === 1 || counted.replicas.length === 1) && options.streams.length === 0) {
     return unread(
-      `only one copy exists, and reading it can lose the messages after a damaged place. To check it, back it up (${shellCommand`relight stream backup ${stream.name} <dir>`}), or read it with ${shellCommand`--stream ${stream.name}`}`,
+      "skipped, because reading a damaged single replica can cause further data loss. Select the stream with " +
+        `${Flag.stream} to read it anyway, or check it with: relight stream backup <stream> <dir>`,
     );
   }
   const state = knownOr(stream.state, null);
@@ -127,7 +128,7 @@ async function readContent(
       },
     });
   } catch (error) {
-    if (signal?.aborted) throw new RelightError("CANCELLED", "the verification was cancelled", { cause: error });
+    if (signal?.aborted) throw new RelightError("CANCELLED", "verification was cancelled", { cause: error });
     // A stream that does not answer or was deleted does not stop the others.
     if (!isRelightError(error) || error.code === "CONNECTION_LOST" || error.code === "INTERNAL") throw error;
     return unread(error.message);

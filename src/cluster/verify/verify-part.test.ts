@@ -37,8 +37,8 @@ describe("the verification of a part of a stream", () => {
   it("CV-12: reads only a stream whose replicas all keep up, and that no restore works on", () => {
     assert.equal(obstacleOf(info()), undefined);
     assert.equal(obstacleOf(info({}, { current: false, lag: 1 })), undefined);
-    assert.equal(obstacleOf(behind), "down or behind on n3");
-    assert.equal(obstacleOf(info({}, { current: false, offline: true })), "down or behind on n3");
+    assert.equal(obstacleOf(behind), "offline or lagging on n3");
+    assert.equal(obstacleOf(info({}, { current: false, offline: true })), "offline or lagging on n3");
     assert.equal(obstacleOf(info({ num_replicas: 5 })), "3 of 5 replicas");
     assert.equal(obstacleOf(info({ num_replicas: 1 })), "one replica");
     assert.equal(obstacleOf({ ...info(), cluster: {} } as StreamInfo), "no leader");

@@ -66,7 +66,7 @@ export function obstacleOf(info: StreamInfo): string | undefined {
   const followers = cluster.replicas ?? [];
   if (followers.length + 1 !== wanted) return `${followers.length + 1} of ${wanted} replicas`;
   const absent = [...followers.flatMap(({ name, offline }) => (offline ? name : [])), ...behindIn(info)];
-  return absent.length > 0 ? `down or behind on ${nameList(absent)}` : undefined;
+  return absent.length > 0 ? `offline or lagging on ${nameList(absent)}` : undefined;
 }
 
 const unreadKinds = { workqueue: "work queue", interest: "interest stream", limits: "no free consumer slots" } as const;
@@ -86,7 +86,7 @@ export function judgePart(
     return unread ? { kind: "unread", reason: `${unread.server}: ${unread.notRead}` } : { kind: "whole", left };
   }
   // A restore or a server that falls behind explains a difference too.
-  const obstacle = obstacleOf(after) ?? (before.created === after.created ? undefined : "created again");
+  const obstacle = obstacleOf(after) ?? (before.created === after.created ? undefined : "recreated during the check");
   if (obstacle !== undefined) return { kind: "unread", reason: obstacle };
   const runs = damaged.flatMap(differencesOf);
   return {

@@ -51,7 +51,7 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
   if (messages === 0) {
     return {
       ...counted,
-      reason: counted.verdict === "proven" ? "it is empty on all replicas" : counted.reason,
+      reason: counted.verdict === "proven" ? "empty on all replicas" : counted.reason,
       content: { firstSeq: first, lastSeq: last, messages: 0, sampled: false, tookMs: Math.round(seconds() * 1_000) },
       replicas: counted.replicas.map((replica) => ({ ...replica, read: 0 })),
     };
@@ -197,7 +197,7 @@ function judgeReplica(
   const gone = missing.above(stream.firstSeq - 1);
   // What a replica lacks while it catches up is no damage.
   if (gone.count > 0 && unlike.count === 0 && stream.behind.includes(counted.server)) {
-    return { ...counted, verdict: worstOf([counted.verdict, "unproven"]), notRead: "it is still catching up" };
+    return { ...counted, verdict: worstOf([counted.verdict, "unproven"]), notRead: "the replica is still catching up" };
   }
   const short = stream.messages === null || !found ? 0 : stream.messages - found.read;
   // The replica counts these messages but does not deliver them, so they are unreadable. Some servers stop before them,
@@ -209,7 +209,7 @@ function judgeReplica(
   if (short > 0 && gone.count === 0) unreadable = stopped;
   const counters = [...counted.counters];
   if (short > 0 && gone.count + unreadable.count === 0) {
-    counters.push(`counts ${stream.messages} messages but delivers ${found?.read}`);
+    counters.push(`reports ${stream.messages} messages but returned ${found?.read}`);
   }
   const bad = unreadable.count + lacks.count + unlike.count + counters.length > 0;
   // A replica that was read in full and matches the others is proven, even if its counters changed.

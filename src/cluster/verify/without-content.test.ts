@@ -29,7 +29,7 @@ describe("a stream whose content cannot be read", () => {
     assert.equal(queue.verdict, "unproven");
     assert.equal(
       queue.reason,
-      "all replicas have the same counters, but its content was not read: a work queue does not allow another consumer",
+      "counters match on all replicas, but the messages were not read: a work queue does not allow another consumer",
     );
     assert.deepEqual(
       queue.replicas.map(({ verdict, read }) => [verdict, read]),
@@ -40,7 +40,7 @@ describe("a stream whose content cannot be read", () => {
   it("CV-06: is damaged if its counters say so, and the report still says that its content was not read", () => {
     const queue = withoutContent(counted(50, 50, 60), reason);
     assert.equal(queue.verdict, "damaged");
-    assert.match(queue.reason, /^n3 ends at 60, but its leader n1 at 50; its content was not read: a work queue/);
+    assert.match(queue.reason, /^n3 ends at 60, but its leader n1 at 50; the messages were not read: a work queue/);
     assert.deepEqual(
       queue.replicas.map(({ verdict }) => verdict),
       ["unproven", "unproven", "damaged"],

@@ -95,7 +95,7 @@ export class Replacements {
           earlier: clusterState.earlier,
           only: this.#begun,
           forbid: (next, planned) => this.#forbid(next, planned, contacts),
-          occasion: "automatic, by relight cluster watch --auto",
+          occasion: "started automatically by relight cluster watch --auto",
           maxWaitMs,
           tool,
           audit,
@@ -121,8 +121,8 @@ export class Replacements {
   async #forbid(plan: ClusterPlan, planned: PlanRequest, contacts: Contacts): Promise<LeftOver | null> {
     const { may, reasons } = await this.judge(plan, planned, contacts);
     if (may) return null;
-    const text = `the automatic recovery stopped: ${reasons.map((one) => one.text).join("; ")}`;
-    return { step: null, text, hint: "To see what is left, run: relight cluster plan." };
+    const text = `automatic recovery stopped: ${reasons.map((one) => one.text).join("; ")}`;
+    return { step: null, text, hint: "To see the remaining steps, run: relight cluster plan" };
   }
 
   #ended(outcome: RecoveryOutcome): void {

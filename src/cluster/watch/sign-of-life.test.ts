@@ -35,16 +35,16 @@ describe("a sign of life of a server that the cluster does not hear", () => {
   it("UN-05: is its name on the client port, or on the monitoring port, which opens before it has read its store", async () => {
     assert.match(
       (await asked("client", (socket) => socket.write(info("n3")))) ?? "",
-      /^it answers at 127\.0\.0\.1:\d+$/,
+      /^the server responds at 127\.0\.0\.1:\d+$/,
     );
     const monitor = (socket: Socket): void => {
       socket.once("data", () => socket.end('HTTP/1.0 200 OK\r\n\r\n{\n  "server_name": "n3",\n  "port": 4222\n}'));
     };
-    assert.match((await asked("monitor", monitor)) ?? "", /^it answers at/);
+    assert.match((await asked("monitor", monitor)) ?? "", /^the server responds at/);
   });
 
   it("is a port that accepts connections but sends nothing, like a suspended process", async () => {
-    assert.match((await asked("client", () => {})) ?? "", /accepts connections but sends nothing$/);
+    assert.match((await asked("client", () => {})) ?? "", /accepts connections but does not respond$/);
   });
 
   it("is not another server's name, a closed connection, or a closed port", async () => {
@@ -77,9 +77,12 @@ describe("the addresses of servers", () => {
         assert.deepEqual(addresses.of("n9"), []);
         const node = cluster.node("n3");
         await pauseServer(node);
-        assert.match((await signOfLife({}, "n3", addresses.of("n3"))) ?? "", /accepts connections but sends nothing$/);
+        assert.match(
+          (await signOfLife({}, "n3", addresses.of("n3"))) ?? "",
+          /accepts connections but does not respond$/,
+        );
         resumeServer(node);
-        assert.match((await signOfLife({}, "n3", addresses.of("n3"))) ?? "", /^it answers at/);
+        assert.match((await signOfLife({}, "n3", addresses.of("n3"))) ?? "", /^the server responds at/);
         await node.kill();
         assert.equal(await signOfLife({}, "n3", addresses.of("n3")), null);
       } finally {

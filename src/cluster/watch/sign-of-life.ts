@@ -40,8 +40,8 @@ async function probe(context: Context, server: string, { host, port, kind }: Lis
       kind === "monitor" ? `GET /varz HTTP/1.0\r\nHost: ${where}\r\n\r\n` : null,
     );
     if (said === null) return null;
-    if (said === "") return `${where} accepts connections but sends nothing`;
-    return /"server_name":\s*"((?:[^"\\]|\\.)*)"/.exec(said)?.[1] === server ? `it answers at ${where}` : null;
+    if (said === "") return `${where} accepts connections but does not respond`;
+    return /"server_name":\s*"((?:[^"\\]|\\.)*)"/.exec(said)?.[1] === server ? `the server responds at ${where}` : null;
   } finally {
     socket.destroy();
   }

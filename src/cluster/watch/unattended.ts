@@ -98,10 +98,10 @@ export function mayActUnattended(question: UnattendedQuestion): Unattended {
   const dead = name === null ? undefined : view.servers.get(name);
   if (removals.length !== 1 || removal?.target.stream !== null || dead === undefined) {
     const many =
-      removals.length > 1 ? `the plan removes ${removals.length} servers` : "the plan does not replace a dead server";
+      removals.length > 1 ? `the plan removes ${removals.length} servers` : "the plan does not replace a failed server";
     return verdict([
       ...reasons,
-      { code: "no-replacement", text: `${many}; Relight replaces only one dead server without asking` },
+      { code: "no-replacement", text: `${many}, and automatic recovery is limited to replacing one failed server` },
     ]);
   }
   return verdict([
@@ -125,20 +125,24 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
   if (kind === "wait") return [];
   const { account, others } = request.clusterState.later.sight;
   const foreign = target.stream !== null && ![account, ...others].includes(target.account ?? "");
-  if (foreign) return [{ code: "account", text: `${id} needs a credential of account ${target.account}` }];
-  return safe && kinds.has(kind) ? [] : [{ code: "step-not-safe", text: `${id} needs the consent of a person` }];
+  if (foreign) return [{ code: "account", text: `step ${id} requires credentials for account ${target.account}` }];
+  return safe && kinds.has(kind) ? [] : [{ code: "step-not-safe", text: `step ${id} requires confirmation` }];
 }
 
 function clusterReservations({ meta, inventoryComplete, request }: View): readonly Reservation[] {
   const found: Reservation[] = [];
   const earlier = request.clusterState.earlier?.accounts ?? [];
   if (!inventoryComplete || !earlier.every(({ inventory }) => isKnown(inventory))) {
-    found.push({ code: "inventory", text: "Relight does not know all streams of every account" });
+    found.push({ code: "inventory", text: "the stream list is incomplete for at least one account" });
   }
   if (meta.kind !== "led") found.push({ code: "meta-group", text: meta.why });
-  else if (meta.rescue) found.push({ code: "meta-group", text: "a rescue has lowered the quorum of the meta group" });
+  else if (meta.rescue)
+    found.push({ code: "meta-group", text: "the meta group is running with a reduced quorum after a rescue" });
   else if (meta.living.length < meta.quorum) {
-    found.push({ code: "meta-group", text: `${meta.living.length} of ${meta.size} members of the meta group answer` });
+    found.push({
+      code: "meta-group",
+      text: `only ${meta.living.length} of ${meta.size} meta group members are responding`,
+    });
   }
   return found;
 }
@@ -154,8 +158,8 @@ function otherServers(view: View, dead: ServerHealth | null): readonly Reservati
       member || kind === "starting" || kind === "contradicted" || (kind === "disabled" && removedAt !== null);
     if (!counts) return [];
     const state =
-      kind === "starting" ? "is not ready yet" : kind === "disabled" ? "has JetStream off" : "does not answer";
-    return [{ code: "other-server", text: `${name} ${state}${dead === null ? "" : " either"}` }];
+      kind === "starting" ? "is not ready yet" : kind === "disabled" ? "has JetStream disabled" : "is not responding";
+    return [{ code: "other-server", text: `${name} ${state}` }];
   });
 }
 
@@ -175,10 +179,10 @@ function troubles({ view, begun }: UnattendedQuestion, dead: ServerHealth | null
     if (kind === "lost" && stream.group.length === 1) continue;
     if (kind !== "degraded" || stream.dead.length !== 1) say(`${key} is ${words[kind]}`);
     for (const { name } of stream.peers.filter(isBehind)) {
-      if (name !== dead.name) say(`${name} of ${key} is behind`);
+      if (name !== dead.name) say(`the replica of ${key} on ${name} is lagging`);
     }
     for (const consumer of consumersAtRisk(view, stream, dead.name)) {
-      say(`the removal may reset the position of consumer ${key} > ${consumer}`);
+      say(`removing the server may reset the position of consumer ${key} > ${consumer}`);
     }
   }
   for (const { text, account, stream } of view.regressions) {
@@ -189,14 +193,14 @@ function troubles({ view, begun }: UnattendedQuestion, dead: ServerHealth | null
 }
 
 const words: Readonly<Record<StreamHealth["kind"], string>> = {
-  whole: "whole",
-  behind: "waiting for a replica that is behind",
-  short: "short of a replica",
-  leaderless: "without a leader",
-  degraded: "short of a replica",
-  "below-quorum": "below its quorum",
+  whole: "healthy",
+  behind: "waiting for a lagging replica",
+  short: "under-replicated",
+  leaderless: "leaderless",
+  degraded: "under-replicated",
+  "below-quorum": "below quorum",
   lost: "lost",
-  unplaced: "silent, and nobody knows where it is",
+  unplaced: "unreachable (location unknown)",
 };
 
 /**
@@ -223,7 +227,7 @@ function baselines({ view, contacts }: UnattendedQuestion, dead: ServerHealth): 
     const close =
       answeredAt != null && countersAt != null && Date.parse(answeredAt) - Date.parse(countersAt) <= baselineMs;
     if (close) continue;
-    found.push({ code: "baseline", text: `this watch did not see what ${key} held when ${dead.name} died` });
+    found.push({ code: "baseline", text: `the state of ${key} was not recorded shortly before ${dead.name} failed` });
   }
   return found;
 }
@@ -236,21 +240,21 @@ function deathReservations(question: UnattendedQuestion, dead: ServerHealth): re
   const { goneAfterMs } = view.request.thresholds;
   const seen = contacts.servers.get(name);
   if (seen?.answeredAt == null) {
-    found.push({ code: "not-seen-dying", text: `${name} has not answered since this watch began` });
+    found.push({ code: "not-seen-dying", text: `${name} has not responded since the watch started` });
   }
   const silentMs = seen?.silentSince == null ? 0 : Date.parse(view.request.now) - Date.parse(seen.silentSince);
   if (silentMs < goneAfterMs) {
-    const text = `${name} must first be silent for ${Math.round(goneAfterMs / 1000)} s without a break while this watch runs`;
+    const text = `waiting until ${name} has been unreachable for ${Math.round(goneAfterMs / 1000)} s continuously`;
     found.push({ code: "not-silent-enough", text });
   }
   if (dead.kind !== "gone" || !dead.offline || dead.byWord) {
-    found.push({ code: "not-seen-dying", text: `the cluster does not call ${name} offline` });
+    found.push({ code: "not-seen-dying", text: `the cluster has not marked ${name} as offline` });
   }
   const sign = signsOfLife.get(name);
-  if (sign !== undefined) found.push({ code: "runs", text: `${name} may be running: ${sign}` });
+  if (sign !== undefined) found.push({ code: "runs", text: `${name} may still be running: ${sign}` });
   const left = view.meta.living.filter((member) => member !== name).length;
   if (left < leastMembers) {
-    const text = `without ${name} only ${left} members of the meta group answer, but ${leastMembers} must be left`;
+    const text = `removing ${name} would leave ${left} responding meta group members (minimum: ${leastMembers})`;
     found.push({ code: "no-spare", text });
   }
   if (!view.streams.some(({ group }) => group?.includes(name))) {

@@ -132,7 +132,9 @@ class Watch implements AsyncDisposable {
     this.#contacts = noteContacts(this.#contacts, probe);
     if (isSilent(probe, connections)) {
       const { system: seen } = probe.sight;
-      this.#lost(isUnknown(seen) && system ? (seen.detail ?? "no server answers") : "JetStream does not answer");
+      this.#lost(
+        isUnknown(seen) && system ? (seen.detail ?? "no server is responding") : "JetStream is not responding",
+      );
       return false;
     }
     this.#found();
@@ -191,7 +193,7 @@ class Watch implements AsyncDisposable {
     await findAccounts().catch((error: unknown) => {
       throwIfCancelled(this.#options);
       const { message, hint } = asRelightError(error);
-      this.#trouble(`cannot look for new accounts: ${message}`, hint);
+      this.#trouble(`failed to discover new accounts: ${message}`, hint);
     });
   }
 

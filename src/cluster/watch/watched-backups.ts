@@ -54,7 +54,7 @@ export class WatchedBackups {
     }
     const { backups, refused } = await usableBackups(this.#found, probe);
     for (const text of refused) {
-      this.#onTrouble(`not counted as a backup: ${text}`, "Make a new backup with: relight account backup <dir>.");
+      this.#onTrouble(`skipped backup: ${text}`, "To create a new backup, run: relight account backup <dir>.");
     }
     return backups;
   }

@@ -67,6 +67,6 @@ export function watchedChanges(
 
 function change({ subject, name, light, reason }: WatchedThing, was: Light | null, vanished: boolean): WatchedChange {
   return vanished
-    ? { subject, name, light: "unknown", reason: "does not exist any more", was, vanished }
+    ? { subject, name, light: "unknown", reason: "no longer exists", was, vanished }
     : { subject, name, light, reason, was, vanished };
 }

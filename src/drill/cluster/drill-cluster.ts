@@ -51,10 +51,14 @@ export async function drillCluster(options: DrillOptions): Promise<DrillReport> 
     return await runDrill(options);
   } catch (error) {
     if (!options.signal?.aborted) throw error;
-    const message = "the drill was cancelled; its servers were stopped, and its files were removed";
-    throw new RelightError("CANCELLED", options.keep ? "the drill was cancelled; its servers were stopped" : message, {
-      cause: error,
-    });
+    const message = "the drill was cancelled; its test servers and temporary files were removed";
+    throw new RelightError(
+      "CANCELLED",
+      options.keep ? "the drill was cancelled; its test servers were stopped" : message,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
@@ -215,7 +219,7 @@ async function probeUntilMissed({ signal, clock }: Context, options: ObserveOpti
   const seconds = noticing.withinMs / 1000;
   throw new RelightError(
     "SERVER_START_FAILED",
-    `the cluster did not notice within ${seconds} s that ${server} is down`,
+    `the test cluster did not detect the failure of ${server} within ${seconds} s`,
   );
 }
 

@@ -100,7 +100,8 @@ export async function publish(
       });
       return await retryWhileNew(context, async () => {
         const answer = (await nc.request(subject, body, { timeout: 5_000, headers: id })).json<PublishAnswer>();
-        if (answer.seq === undefined) throw new RelightError("API_ERROR", answer.error?.description ?? "not stored");
+        if (answer.seq === undefined)
+          throw new RelightError("API_ERROR", answer.error?.description ?? "the message was not stored");
         return answer.seq;
       });
     });
@@ -146,7 +147,8 @@ async function fetch(
     replies.push(...(await fetchSome(context, nc, `${stream}.${consumer}`, count - replies.length)));
     return replies.length >= count;
   });
-  if (!hasAll) throw new RelightError("API_ERROR", `${consumer} on ${stream} hands out no messages`);
+  if (!hasAll)
+    throw new RelightError("API_ERROR", `timed out waiting for messages from consumer ${consumer} on ${stream}`);
   return replies;
 }
 

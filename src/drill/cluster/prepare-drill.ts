@@ -93,7 +93,7 @@ async function remember({ signal }: Context, path: string, api: JetStreamApi, sy
   const clusterState = await readClusterState({ account: api, system, gapMs: 0, signal });
   const { streams } = await mergeLedgerFile(path, clusterState);
   if (streams.every(({ counters }) => counters !== null)) return;
-  throw new RelightError("SERVER_START_FAILED", "the drill's cluster was not whole before a server was killed");
+  throw new RelightError("SERVER_START_FAILED", "the test cluster was not healthy before the simulated failure");
 }
 
 /** The connections to the drill's cluster. */

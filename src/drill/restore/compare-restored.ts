@@ -13,7 +13,7 @@ export async function compareRestored(
   restored: RestoredStream,
 ): Promise<StreamComparison> {
   const { stream } = restored.planned.record;
-  if (restored.error) return notCompared(stream, `it was not restored: ${restored.error.message}`);
+  if (restored.error) return notCompared(stream, `restore failed: ${restored.error.message}`);
   try {
     const found = await readStream(context, session, stream, outlinerFor(restored.route), comparedUpTo(restored));
     return judgeRestored(restored, found);

@@ -80,7 +80,7 @@ describe("a restore drill", () => {
     const minutesAgo = (minutes: number): bigint => BigInt(Date.now() - minutes * 60_000) * 1_000_000n;
     const ages = new MessageAges({ name: "S", max_age: 3_600e9 });
     ages.messages({ count: 3, rows: { timestamp: [70, 59.5, 1].map(minutesAgo) } } as unknown as EntryBatch);
-    assert.match(String(ages.notes()), /a restore loses 1 of its 3 messages/);
+    assert.match(String(ages.notes()), /a restore would drop 1 of 3 messages/);
   });
 
   it("fails for a stream that cannot be read, and proves the others; the repository tells both later", async () => {
@@ -121,7 +121,7 @@ describe("a restore drill", () => {
     const room = await findRoom(".", undefined);
     checkRoom(plan, room);
     assert.throws(() => checkRoom({ ...plan, bytes: Number.MAX_SAFE_INTEGER }, room), { code: "FILE_SYSTEM" });
-    assert.throws(() => checkRoom(plan, { ...room, budget: 999 }), /may use only 999 B/);
+    assert.throws(() => checkRoom(plan, { ...room, budget: 999 }), /the limit is 999 B/);
     assert.throws(() => checkRoom(plan, { ...room, memory: 150 }), /200 B of memory/);
   });
 });

@@ -66,8 +66,8 @@ export async function reportDrill(
   run: () => Promise<RestoreDrillReport>,
 ): Promise<RestoreDrillReport> {
   if (!repository.readsMessages) {
-    throw new RelightError("WRONG_KEY", "this key can write and list backups, but a drill has to read their messages", {
-      hint: "Run the drill with a key that can read messages. relight key list shows the keys.",
+    throw new RelightError("WRONG_KEY", "cannot run a drill with a write-only key", {
+      hint: "Use a key with read access. To list the keys, run: relight key list",
     });
   }
   try {
@@ -79,7 +79,7 @@ export async function reportDrill(
     return report;
   } catch (error) {
     if (!options.signal?.aborted) throw error;
-    const message = "the drill was cancelled; its server was stopped, and its files were removed";
+    const message = "the drill was cancelled; its test server and temporary files were removed";
     throw new RelightError("CANCELLED", message, { cause: error });
   }
 }
@@ -296,7 +296,7 @@ async function findDrillServer(
   } catch (error) {
     const bundled = isRelightError(error, "SERVER_NOT_FOUND") && (await findBundledServer());
     if (!bundled) throw error;
-    onStep(`this host has no nats-server ${minor}, so the drill uses ${bundled.version}`);
+    onStep(`nats-server ${minor} is not available, using ${bundled.version} instead`);
     return bundled;
   }
 }

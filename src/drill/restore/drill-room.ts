@@ -18,7 +18,9 @@ export interface DrillRoom {
 
 /** The default budget is $RELIGHT_DRILL_SPACE. Throws FILE_SYSTEM, and USAGE if that is no size. */
 export async function findRoom(directory: string, budget: number | undefined): Promise<DrillRoom> {
-  const { bavail, bsize } = await statfs(directory).catch(fileSystemFailure(`cannot use ${directory} for a drill`));
+  const { bavail, bsize } = await statfs(directory).catch(
+    fileSystemFailure(`cannot check the free disk space in ${directory}`),
+  );
   return {
     directory,
     free: bavail * bsize,
@@ -30,7 +32,9 @@ export async function findRoom(directory: string, budget: number | undefined): P
 function usualBudget(text = process.env.RELIGHT_DRILL_SPACE): number {
   const budget = text ? sizeIn(text) : Number.POSITIVE_INFINITY;
   if (budget !== undefined) return budget;
-  throw new RelightError("USAGE", `RELIGHT_DRILL_SPACE: "${text}" is not a size`, { hint: "Write it like 10GiB." });
+  throw new RelightError("USAGE", `invalid size "${text}" in RELIGHT_DRILL_SPACE`, {
+    hint: "Specify a size such as 10GiB.",
+  });
 }
 
 /** The other half is for Relight, and for what the server needs beside the messages. */
@@ -46,18 +50,19 @@ export function checkRoom({ batches, bytes, memoryBytes }: DrillPlan, room: Dril
   const streams = batches.flat().map(({ record }) => keyOf(record));
   const refuse = (needs: string, hint: string): never => {
     const part = batches[0]?.[0]?.firstSequence === undefined ? "" : "the newest messages of ";
-    throw new RelightError("FILE_SYSTEM", `the drill of ${part}${shortNameList(streams, 3)} needs ${needs}`, {
+    throw new RelightError("FILE_SYSTEM", `restore-testing ${part}${shortNameList(streams, 3)} requires ${needs}`, {
       hint: `${hint} ${advice}`.trim(),
     });
   };
   const space = `up to ${formatBytes(bytes)} in ${directory}`;
   if (bytes > budget) {
-    const hint = `Allow more with ${Flag.maxSpace}, RELIGHT_DRILL_SPACE, or \`space\` below \`drill\` in the agent's file.`;
-    refuse(`${space}, but may use only ${formatBytes(budget)}`, hint);
+    const hint = `Raise the limit with ${Flag.maxSpace}, RELIGHT_DRILL_SPACE or drill.space in the configuration file.`;
+    refuse(`${space}, but the limit is ${formatBytes(budget)}`, hint);
   }
-  if (bytes > free) refuse(`${space}, which has ${formatBytes(free)}`, "Set TMPDIR to a directory with more space.");
+  if (bytes > free)
+    refuse(`${space}, but only ${formatBytes(free)} is free`, "Set TMPDIR to a directory with more disk space.");
   if (memoryBytes > usableMemory(room)) {
-    const needs = `${formatBytes(2 * memoryBytes)} of memory, but the limit here is ${formatBytes(memory)}`;
+    const needs = `${formatBytes(2 * memoryBytes)} of memory, but the limit is ${formatBytes(memory)}`;
     refuse(needs, "Raise the memory limit of the container or service.");
   }
 }

@@ -84,15 +84,15 @@ export class DrilledBackup {
       this.#rest = { ...(await readRest(context, repository, this.planned, (batch) => ages?.messages(batch))), ages };
     } catch (error) {
       throwIfCancelled(context);
-      const part = `its messages before sequence ${groupDigits(this.planned.firstSequence ?? 1)}`;
-      this.#differences.push(`${part}, which were not restored, cannot be read: ${asRelightError(error).message}`);
+      const part = `the messages before sequence ${groupDigits(this.planned.firstSequence ?? 1)}`;
+      this.#differences.push(`failed to read ${part} from the backup: ${asRelightError(error).message}`);
     }
     return this.#rest;
   }
 
   /** Takes the result of a dry run for the whole stream: a restore may refuse that, and accept its part. */
   plannedWhole(result: StreamRestoreResult): void {
-    if ("error" in result) this.#differences.push(`the whole stream would not be restored: ${result.error.message}`);
+    if ("error" in result) this.#differences.push(`a full restore of the stream would fail: ${result.error.message}`);
   }
 
   #newAges(): MessageAges | undefined {
@@ -132,7 +132,11 @@ export class DrilledBackup {
       differences: this.#differences,
     };
     if ("error" in result || result.status !== "restored") {
-      return { ...about, mayDrop: 0, error: asRelightError("error" in result ? result.error : "it was skipped") };
+      return {
+        ...about,
+        mayDrop: 0,
+        error: asRelightError("error" in result ? result.error : "the stream was skipped"),
+      };
     }
     const { messages, atLeast } = result.plan.expected;
     const partial = rest && this.#tally && partialDrill(this.#tally.total, rest.read, seconds);
@@ -144,7 +148,7 @@ export class DrilledBackup {
     const told = this.#route ? [...plan.warnings, ...done.outcome.notes] : done.doubts;
     const left = this.#rest?.read.messages ?? 0;
     const ofCut = leftOutText(left, left + plan.expected.messages);
-    const changes = plan.changes.flatMap((change) => (change === ofCut ? [] : `in the drill, ${change}`));
+    const changes = plan.changes.flatMap((change) => (change === ofCut ? [] : `changed for the drill: ${change}`));
     if (this.planned.firstSequence === undefined) return [...changes, ...told];
     // The drill describes its cut itself. Objects that the cut has divided are whole in the backup.
     const isOfPart = (text: string): boolean => done.doubts.includes(text) && !this.#warnings.includes(text);

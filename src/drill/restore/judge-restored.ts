@@ -24,16 +24,16 @@ export function judgeRestored(restored: RestoredStream, found: StreamContent): S
   const { record, firstSequence = 1 } = planned;
   const notes = [...restored.notes];
   if (hasGoneOn(restored, found)) {
-    const how = isCopy(planned) ? "copying" : "taking events";
-    notes.push(`it went on ${how}, up to sequence ${found.info.state.last_seq}`);
+    const how = isCopy(planned) ? "messages from its origin" : "server events";
+    notes.push(`the stream received new ${how} during the drill (up to sequence ${found.info.state.last_seq})`);
   }
   const lasting = record.consumers.filter(outlivesRestart).map((one) => asRestored(one, record));
   const passing = record.consumers.length - lasting.length;
-  if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
+  if (passing > 0) notes.push(`skipped ${countText(passing, "ephemeral or in-memory consumer")}`);
   const behind = lasting.filter((one) => isBeforePart(one, firstSequence));
   if (behind.length > 0) {
     const names = shortNameList(behind.map(({ name }) => name));
-    notes.push(`consumers that are before the restored part exist, but their positions were not compared: ${names}`);
+    notes.push(`consumer positions before the restored range were not compared: ${names}`);
   }
   const explanation = explainMissing(restored, found);
   if (explanation) notes.push(explanation);
@@ -67,9 +67,9 @@ function explainMissing(restored: RestoredStream, found: StreamContent): string 
   const messages = countText(missing, "message");
   // With the retention "interest" or "workqueue".
   const wereAcknowledged = missing <= restored.mayDrop;
-  if (wereAcknowledged) return `${messages} had been acknowledged by every consumer, and the server removed them`;
+  if (wereAcknowledged) return `the server removed ${messages} that all consumers had acknowledged`;
   const haveMadeRoom = hasGoneOn(restored, found) && dropsOldMessages(restored.planned.record.config);
-  if (haveMadeRoom) return `${messages} made room for newer ones, so only the sequences of the rest were compared`;
+  if (haveMadeRoom) return `stream limits removed ${messages}, so the rest were compared by sequence number only`;
   return undefined;
 }
 

@@ -27,7 +27,7 @@ export class MessageAges {
   notes(rest?: MessageAges): readonly string[] {
     const expired = this.#expired + (rest ? rest.#expired : 0);
     if (expired === 0) return [];
-    const share = `${expired} of its ${countText(this.#all + (rest ? rest.#all : 0), "message")}`;
-    return [`a restore loses ${share}, which are older than max_age; ${Flag.liftMaxAge} keeps them`];
+    const share = `${expired} of ${countText(this.#all + (rest ? rest.#all : 0), "message")}`;
+    return [`a restore would drop ${share} (older than max_age); use ${Flag.liftMaxAge} to keep expired messages`];
   }
 }

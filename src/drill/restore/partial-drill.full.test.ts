@@ -125,7 +125,7 @@ describe("a drill of streams that do not fit", () => {
     await story.backUp();
     test.mock.method(systemClock, "now", () => Date.now() + 2 * 3_600_000);
     const report = await drill(story);
-    assert.match(String(of(report, "BRIEF").notes), /a restore loses 768 of its 768 messages/);
+    assert.match(String(of(report, "BRIEF").notes), /a restore would drop 768 of 768 messages/);
     assert.match(String(of(report, "OBJ_FILES").notes), /object "old" is not whole/);
     assert.doesNotMatch(String(of(report, "OBJ_FILES").notes), /object "new"/);
   });
@@ -172,6 +172,6 @@ describe("a drill of streams that do not fit", () => {
     await story.backUp();
     test.mock.method(process, "constrainedMemory", () => 20 * mebibyte);
     const { differences } = of(await drill(story, { serverVersion: "2.10" }), "CACHE");
-    assert.match(String(differences), /^the whole stream would not be restored: .* sequences without a message/);
+    assert.match(String(differences), /^a full restore of the stream would fail: .* sequences without a message/);
   });
 });

@@ -35,7 +35,7 @@ it("restores the newest part of a stream that does not fit, reads the rest, and 
     [1, restored.firstSequence, state.last_seq],
   );
   assert.deepEqual([read.messages + restored.messages, read.bytes + restored.bytes], [state.messages, state.bytes]);
-  assert.match(String(drilled.notes), /their positions were not compared: behind$/);
+  assert.match(String(drilled.notes), /before the restored range were not compared: behind$/);
   new ShippedSchemas().check("drill-restore", JSON.parse(JSON.stringify(restoreDrillJson(report))));
   // No record of a restore, so no open loss.
   assert.match(String((await objects()).filter((name) => !before.includes(name))), /^reports\/[^,]*drill-restore$/);
@@ -50,5 +50,8 @@ it("restores the newest part of a stream that does not fit, reads the rest, and 
   await writeFile(path, bytes);
   const damaged = await drill(await story.open());
   assert.deepEqual([damaged.passed, damaged.streams[0]?.partial], [false, undefined]);
-  assert.match(String(damaged.streams[0]?.differences), /^its messages before sequence \d+, .* cannot be read/);
+  assert.match(
+    String(damaged.streams[0]?.differences),
+    /^failed to read the messages before sequence \d+ from the backup/,
+  );
 });

@@ -10,9 +10,9 @@ export function partialDrill(restored: DrilledMessages, read: DrilledMessages, r
 
 /** The same as notes, which earlier releases show too. Pure. */
 export const partialNotes = ({ restored, read, estimatedSeconds }: DrilledPart): readonly string[] => [
-  `only its newest part fits, and was restored: ${messagesText(restored)}`,
-  `the rest was only read and verified: ${messagesText(read)}`,
-  `a restore of the whole stream takes an estimated ${formatSeconds(estimatedSeconds)}`,
+  `restored only the newest messages due to limited space: ${messagesText(restored)}`,
+  `verified the older messages without restoring them: ${messagesText(read)}`,
+  `estimated time for a full restore: ${formatSeconds(estimatedSeconds)}`,
 ];
 
 const messagesText = ({ firstSequence, lastSequence, messages, bytes }: DrilledMessages): string =>

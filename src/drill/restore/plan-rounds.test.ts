@@ -127,13 +127,13 @@ describe("the rounds of a drill", () => {
 
   it("do not begin if not even the newest segment fits", () => {
     assert.deepEqual(rounds([stream("S", 9)], direct, room(1.5)), ["S from 8001"]);
-    assert.throws(() => rounds([stream("S", 9)], direct, room(1)), /newest messages of APP\/S needs up to 1.29 MiB/);
+    assert.throws(() => rounds([stream("S", 9)], direct, room(1)), /newest messages of APP\/S requires up to 1.29 MiB/);
   });
 
   it("do not exist for a site, which needs room for all streams and two archives", () => {
     const site = [stream("A", 100), stream("B", 100)];
     assert.equal(Math.round(planSiteDrill(site, () => 1, staging, room(500)).bytes / megabyte), 420);
-    assert.throws(() => planSiteDrill(site, () => 1, direct, room(200)), { hint: /Without --all-accounts/ });
+    assert.throws(() => planSiteDrill(site, () => 1, direct, room(200)), { hint: /Omit --all-accounts/ });
   });
 });
 

@@ -47,7 +47,10 @@ export async function readRest(
   const read = tally.total;
   const expected = (await reader.sequences()).countUpTo(firstSequence - 1);
   if (read.messages !== expected) {
-    throw new RelightError("REPOSITORY_DAMAGED", `the backup has ${read.messages} of ${expected} messages there`);
+    throw new RelightError(
+      "REPOSITORY_DAMAGED",
+      `expected ${expected} older messages in the backup, but found ${read.messages}`,
+    );
   }
   return { read, seconds: seconds(), warnings: brokenObjectWarnings(objects?.objects()) };
 }

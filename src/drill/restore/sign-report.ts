@@ -29,8 +29,8 @@ export async function signedReport(repository: Repository, typed: string): Promi
   const reports = await listReports(repository, restoreDrill);
   const name = reports.find(({ id }) => signature.startsWith(`${markOf(id)}-`));
   if (!name) {
-    throw new RelightError("OBJECT_MISSING", "the repository has no report of a drill with this signature", {
-      hint: "Check the first eight characters. Reports are deleted after 400 days.",
+    throw new RelightError("OBJECT_MISSING", "no drill report found for this signature", {
+      hint: "Check the first eight characters of the signature. Reports are deleted after 400 days.",
     });
   }
   const { id, time } = name;
@@ -39,5 +39,5 @@ export async function signedReport(repository: Repository, typed: string): Promi
   if (own && given && own.length === given.length && timingSafeEqual(own, given)) {
     return { id, at: time.toISOString(), report };
   }
-  throw new RelightError("SIGNATURE_WRONG", `this is not the signature of the drill of ${time.toISOString()}`);
+  throw new RelightError("SIGNATURE_WRONG", `the signature does not match the drill report from ${time.toISOString()}`);
 }

@@ -52,17 +52,17 @@ async function findNodeProblem(node: LocalServer, nodes: readonly LocalServer[])
 
 function findMetaProblem(metas: ReadonlyMap<string, MetaGroup>, missing: number): string | undefined {
   const leaders = new Set([...metas.values()].map(({ leader }) => leader ?? "nobody"));
-  if (leaders.size !== 1) return `the nodes disagree about the meta leader: ${[...leaders].join(", ")}`;
+  if (leaders.size !== 1) return `the servers disagree about the meta leader: ${[...leaders].join(", ")}`;
   const [leader = ""] = leaders;
   // Only the leader knows the state of the replicas.
   const meta = metas.get(leader);
-  if (!meta) return `the meta leader is ${leader}`;
+  if (!meta) return `no state received from the meta leader (${leader})`;
   const size = metas.size + missing;
-  if (meta.cluster_size !== size) return `the meta group has ${meta.cluster_size} members, not ${size}`;
+  if (meta.cluster_size !== size) return `the meta group has ${meta.cluster_size} members, expected ${size}`;
   const isCurrent = (name: string): boolean =>
     name === leader || (meta.replicas ?? []).some((one) => one.name === name && one.current && !one.offline);
   const behind = [...metas.keys()].find((name) => !isCurrent(name));
-  return behind === undefined ? undefined : `${behind}: ${notCurrent} with the meta leader, says ${leader}`;
+  return behind === undefined ? undefined : `${behind}: ${notCurrent} with the meta leader (reported by ${leader})`;
 }
 
 /** Also the words of a node's own health check. */

@@ -9,7 +9,7 @@ export const goSource: ServerSource = {
   // Later ones need Go 1.27, and not every Go may fetch a newer one.
   lastPatches: { "2.15": "2.15.3" },
   fetch: async (version, target, env, other) => {
-    if (other) throw new Error("it builds only for this machine");
+    if (other) throw new Error("cross-compiling is not supported");
     await goInstall(`github.com/nats-io/nats-server/v2@v${version}`, binaryName, target, env);
   },
 };

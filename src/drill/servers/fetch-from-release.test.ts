@@ -66,7 +66,7 @@ describe("the official release archive", () => {
       const sums = `${"0".repeat(64)}  ${file}\n`;
       await assert.rejects(
         fetchFrom(scratch, { SHA256SUMS: sums, [file]: archive }),
-        /has the checksum .*, but SHA256SUMS says/,
+        /checksum mismatch for .*: expected \w+, got \w+/,
       );
     }));
 

@@ -28,7 +28,7 @@ export const releaseSource: ServerSource = {
     const archive = await download(`${base}/${file}`, 600_000);
     const actual = createHash("sha256").update(archive).digest("hex");
     if (actual !== expected.toLowerCase()) {
-      throw new Error(`${base}/${file} has the checksum ${actual}, but SHA256SUMS says ${expected}`);
+      throw new Error(`checksum mismatch for ${base}/${file}: expected ${expected}, got ${actual}`);
     }
     await writeFile(target, await unpackRelease(archive, file, env), { mode: 0o755 });
   },

@@ -38,8 +38,8 @@ export interface FindServerOptions {
 export async function findServer(options: FindServerOptions = {}): Promise<FoundServer> {
   const wanted = options.version;
   if (wanted !== undefined && !isVersion(wanted)) {
-    throw new RelightError("USAGE", `"${wanted}" is not a version of nats-server`, {
-      hint: "Give one such as 2.15 or 2.10.26.",
+    throw new RelightError("USAGE", `invalid nats-server version "${wanted}"`, {
+      hint: "Specify a version such as 2.15 or 2.10.26.",
     });
   }
   const search: Search = {
@@ -53,10 +53,13 @@ export async function findServer(options: FindServerOptions = {}): Promise<Found
   if (found) return found;
   throw new RelightError(
     "SERVER_NOT_FOUND",
-    `no nats-server${wanted ? ` ${wanted}` : ""} could be found or downloaded. Tried:${search.tried.map((line) => `\n  - ${line}`).join("")}`,
+    `failed to find or download nats-server${wanted ? ` ${wanted}` : ""}. ` +
+      `Tried:${search.tried.map((line) => `\n  - ${line}`).join("")}`,
     {
       context: { wanted, tried: search.tried },
-      hint: `Put nats-server ${wanted ?? exactVersion(wanted)} on PATH, or set NATS_SERVER to its path.`,
+      hint:
+        `Install nats-server ${wanted ?? exactVersion(wanted)} in your PATH, or set NATS_SERVER to the path of the ` +
+        "binary.",
     },
   );
 }
@@ -75,14 +78,15 @@ async function findInstalled({ wanted, env, tried, onStep }: Search): Promise<Fo
   if (!env.NATS_SERVER) tried.push("NATS_SERVER: not set");
   for (const { from, path } of installed) {
     const reason = await serverVersionOf(path).then(
-      (version) => (versionFits(version, wanted) ? { version } : `is ${version}, not ${wanted ?? "2.9 or newer"}`),
-      (error: Error) => `does not run: ${error.message}`,
+      (version) =>
+        versionFits(version, wanted) ? { version } : `is version ${version}, expected ${wanted ?? "2.9 or newer"}`,
+      (error: Error) => `failed to run: ${error.message}`,
     );
     if (typeof reason === "object") return { path, version: reason.version, from };
     tried.push(`${from}: ${path} ${reason}`);
-    onStep(`skipping ${path} (${from}): it ${reason}`);
+    onStep(`skipping ${from}: ${path} ${reason}`);
   }
-  if (!installed.some(({ from }) => from === "PATH")) tried.push("PATH: no nats-server in it");
+  if (!installed.some(({ from }) => from === "PATH")) tried.push("PATH: nats-server not found");
   return undefined;
 }
 
@@ -105,8 +109,9 @@ async function findInDirectory({
   const fitting = versions.filter((version) => versionFits(version, wanted));
   const found = await firstCached(directory, fitting, wanted);
   if (found) return { ...found, from: "RELIGHT_SERVER_DIRECTORY" };
-  const reason = fitting.length > 0 ? `${fitting.join(", ")}, which did not run` : versions.join(", ") || "no servers";
-  tried.push(`RELIGHT_SERVER_DIRECTORY: ${directory} has ${reason}`);
+  const reason =
+    fitting.length > 0 ? `${fitting.join(", ")}, which failed to run` : versions.join(", ") || "no servers";
+  tried.push(`RELIGHT_SERVER_DIRECTORY: ${directory} contains ${reason}`);
   return undefined;
 }
 
@@ -114,14 +119,14 @@ async function findCachedOrFetch(search: Search): Promise<FoundServer | undefine
   const { wanted, env, tried, onStep, sources } = search;
   const exact = exactVersion(wanted);
   if (exact === undefined) {
-    tried.push(`download: Relight knows no patch of ${wanted}; name one, such as ${wanted}.1`);
+    tried.push(`download: no known patch release of ${wanted}; specify a full version such as ${wanted}.1`);
     return undefined;
   }
   let cache: string;
   try {
     cache = await serverCache(env, (why) => {
       tried.push(`cache: ${why}`);
-      onStep(`skipping the cache of servers: ${why}`);
+      onStep(`skipping the nats-server cache: ${why}`);
     });
   } catch (error) {
     tried.push(`cache: ${(error as Error).message}`);
@@ -132,9 +137,11 @@ async function findCachedOrFetch(search: Search): Promise<FoundServer | undefine
     // After a power failure a file can have its name and lack its content. An older patch may be here instead.
     const version = await serverVersionOf(cached).catch((error: Error) => error);
     if (!(version instanceof Error) && versionFits(version, wanted)) return { path: cached, version, from: "cache" };
-    tried.push(`cache: ${cached} ${version instanceof Error ? `is damaged (${version.message})` : `is ${version}`}`);
+    tried.push(
+      `cache: ${cached} ${version instanceof Error ? `is damaged (${version.message})` : `is version ${version}`}`,
+    );
   } else {
-    tried.push(`cache: no ${cached}`);
+    tried.push(`cache: ${cached} not found`);
   }
   // Such an older patch is in the place of the pinned one, and may be the very version that is wanted now.
   const standIn = await firstCached(cache, [exactVersion(minorOf(exact)) ?? exact], wanted);
@@ -222,8 +229,8 @@ export function serverSources(env: NodeJS.ProcessEnv): readonly ServerSource[] {
     const source = allSources.find((one) => one.name === name);
     if (source) return source;
     const known = allSources.map((one) => one.name).join(", ");
-    throw new RelightError("USAGE", `RELIGHT_SERVER_SOURCES names "${name}", which is not a source of nats-server`, {
-      hint: `Use these names, separated by commas: ${known}. With "none", nothing is downloaded.`,
+    throw new RelightError("USAGE", `unknown source "${name}" in RELIGHT_SERVER_SOURCES`, {
+      hint: `Use a comma-separated list of these sources: ${known}. Use "none" to disable downloads.`,
     });
   });
 }

@@ -10,10 +10,10 @@ export interface User {
 
 /** Why somebody other than `user` and root can change a file or a directory. Undefined if nobody can. */
 export function whyForeign({ uid, gid, mode }: Pick<Stats, "uid" | "gid" | "mode">, user: User): string | undefined {
-  if (uid !== user.uid && uid !== 0) return `belongs to another user (uid ${uid})`;
+  if (uid !== user.uid && uid !== 0) return `is owned by another user (uid ${uid})`;
   // A umask of 002, and Kubernetes' fsGroup, let the user's own group write.
   const isOpen = (mode & 0o002) !== 0 || ((mode & 0o020) !== 0 && !user.groups.includes(gid));
-  return isOpen ? "can be changed by other users" : undefined;
+  return isOpen ? "is writable by other users" : undefined;
 }
 
 /** Names the first of these paths that exists and that another user can change, with the reason. */
@@ -37,7 +37,7 @@ export async function findForeignAbove(path: string): Promise<string | undefined
   if (process.geteuid?.() !== 0) return undefined;
   for (let directory = resolve(path); directory !== dirname(directory); directory = dirname(directory)) {
     const uid = (await stat(directory).catch(() => undefined))?.uid ?? 0;
-    if (uid !== 0) return `${directory} belongs to another user (uid ${uid})`;
+    if (uid !== 0) return `${directory} is owned by another user (uid ${uid})`;
   }
   return undefined;
 }

@@ -24,7 +24,7 @@ export async function freePorts(count: number): Promise<readonly number[]> {
     if (port === undefined) await takeBlock();
     else if (await isFree(port)) ports.push(port);
   }
-  if (ports.length < count) throw new Error(`fewer than ${count} ports of loopback are free`);
+  if (ports.length < count) throw new Error(`failed to find ${count} free ports on localhost`);
   return ports;
 }
 

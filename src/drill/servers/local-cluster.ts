@@ -132,7 +132,7 @@ export class LocalCluster implements AsyncDisposable {
 
   /** Adds a node with a new name. Resolves when it runs; it becomes a member later, see `ready`. */
   async add(name = `n${this.#routePorts.size + 1}`): Promise<LocalServer> {
-    if (this.#routePorts.has(name)) throw new RangeError(`the name ${name} was used before in this cluster`);
+    if (this.#routePorts.has(name)) throw new RangeError(`server name ${name} has already been used in this cluster`);
     const [port = 0] = await freePorts(1);
     this.#routePorts.set(name, port);
     const server = await this.#startNode(name);
@@ -159,7 +159,7 @@ export class LocalCluster implements AsyncDisposable {
   /** The node with this name ("n2"). Throws RangeError when there is none. */
   node(name: string): LocalServer {
     const found = this.servers.find((server) => server.name === name);
-    if (!found) throw new RangeError(`the cluster has no node ${name}`);
+    if (!found) throw new RangeError(`server ${name} not found in the cluster`);
     return found;
   }
 
@@ -190,7 +190,7 @@ export class LocalCluster implements AsyncDisposable {
     };
     const problem = await until({}, { withinMs: timeoutMs, everyMs: 100 }, ask, isOver);
     if (problem === undefined) return;
-    throw new RelightError("SERVER_START_FAILED", `the cluster ${this.name} did not become ready: ${problem}`, {
+    throw new RelightError("SERVER_START_FAILED", `test cluster ${this.name} did not become ready: ${problem}`, {
       context: { logs: this.servers.map(({ logPath }) => logPath) },
     });
   }

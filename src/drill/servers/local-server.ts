@@ -141,7 +141,7 @@ export class LocalServer implements AsyncDisposable {
       this.#ports = ports;
       return undefined;
     }
-    const timeout = this.running ? "not ready in time. " : "";
+    const timeout = this.running ? "timed out. " : "";
     await this.kill();
     return `${timeout}${spawnError}${await this.lastWords()}`;
   }
@@ -209,6 +209,6 @@ async function checkBinary(binary: string): Promise<{ readonly path: string; rea
     return { path: binary, version: await serverVersionOf(binary) };
   } catch (error) {
     const { message } = error as Error;
-    throw new RelightError("SERVER_START_FAILED", `${binary} does not run: ${message}`, { cause: error });
+    throw new RelightError("SERVER_START_FAILED", `failed to run ${binary}: ${message}`, { cause: error });
   }
 }

@@ -22,7 +22,8 @@ export function runProgram(program: string, args: readonly string[], options: Ru
       (error, stdout, stderr) => {
         if (!error) return resolve(stdout);
         if (error.code === "ENOENT") return reject(new Error(`${program} is not installed`, { cause: error }));
-        if (error.killed) return reject(new Error(`${program} took more than ${timeoutMs / 1000} s`, { cause: error }));
+        if (error.killed)
+          return reject(new Error(`${program} timed out after ${timeoutMs / 1000} s`, { cause: error }));
         const lastLines = stderr.trim().split("\n").slice(-2).join(" ");
         reject(new Error(lastLines || error.message, { cause: error }));
       },
@@ -55,7 +56,7 @@ async function askVersion(path: string): Promise<string> {
   const output = await retry({}, { withinMs: 5_000, everyMs: 50 }, run, isBusy);
   const version = /\bv(\d+\.\d+\.\d+(?:-[\w.]+)?)/.exec(output)?.[1];
   if (version) return version;
-  throw new Error(`${path} prints no version`);
+  throw new Error(`${path} did not print a version`);
 }
 
 /** A new binary is busy while a process that was forked during its creation has it open. */

@@ -72,7 +72,7 @@ describe("the cache of servers", () => {
           const told: string[] = [];
           await chmod(path, 0o777);
           assert.notEqual(await serverCache(env, (why) => told.push(why)), cache);
-          assert.deepEqual(told, [`${path} can be changed by other users`]);
+          assert.deepEqual(told, [`${path} is writable by other users`]);
           await chmod(path, 0o755);
         }
         assert.equal(await serverCache(env), cache);
@@ -104,7 +104,7 @@ describe("the cache of servers", () => {
         const onStep = (text: string): void => void steps.push(text);
         const { path, from } = await findServer({ version: "2.15.1", env, sources: [source], onStep });
         assert.deepEqual([from, path.startsWith(HOME), existsSync(ran)], ["go", false, false]);
-        assert.equal(steps[0], `skipping the cache of servers: ${HOME} belongs to another user (uid 12345)`);
+        assert.equal(steps[0], `skipping the nats-server cache: ${HOME} is owned by another user (uid 12345)`);
       }),
     ),
   );
@@ -115,7 +115,7 @@ describe("the cache of servers", () => {
       const good = await writeProgram(join(scratch, "good"), versionTeller("2.15.1"));
       const broken = join(scratch, "broken");
       await writeFile(broken, "no program");
-      await assert.rejects(addToCache(cache, "2.15.0", good), /it is version 2\.15\.1/);
+      await assert.rejects(addToCache(cache, "2.15.0", good), /expected version \S+, but found 2\.15\.1/);
       await assert.rejects(addToCache(cache, "2.15.1", broken));
       assert.deepEqual(await readdir(join(cache, "2.15.0")), []);
       assert.deepEqual(await readdir(join(cache, "2.15.1")), []);

@@ -45,7 +45,7 @@ async function ownTemporaryDirectory(): Promise<string> {
   const status = await lstat(directory);
   const safe = uid < 0 || (status.isDirectory() && status.uid === uid && (status.mode & 0o022) === 0);
   if (!safe)
-    throw new Error(`another user owns ${directory} or can write to it; set RELIGHT_CACHE to a directory of your own`);
+    throw new Error(`${directory} is owned or writable by another user; set RELIGHT_CACHE to a private directory`);
   return directory;
 }
 
@@ -66,7 +66,7 @@ export async function addToCache(cache: string, version: string, binary: string,
     await copyFile(binary, partial);
     await chmod(partial, 0o755);
     const actual = await serverVersionOf(partial);
-    if (actual !== fetched) throw new Error(`it is version ${actual}`);
+    if (actual !== fetched) throw new Error(`expected version ${fetched}, but found ${actual}`);
     await rename(partial, target);
   } finally {
     await rm(partial, { force: true });

@@ -29,9 +29,12 @@ describe("zipMember", () => {
   });
 
   it("names what it does not find", () => {
-    assert.throws(() => zipMember(archive(true), (name) => name === "other"), /does not contain the server/);
-    assert.throws(() => zipMember(Buffer.from("<html>Not found</html>"), wanted), /not a zip archive/);
-    assert.throws(() => zipMember(Buffer.alloc(0), wanted), /not a zip archive/);
+    assert.throws(
+      () => zipMember(archive(true), (name) => name === "other"),
+      /nats-server not found in the zip archive/,
+    );
+    assert.throws(() => zipMember(Buffer.from("<html>Not found</html>"), wanted), /invalid or truncated zip archive/);
+    assert.throws(() => zipMember(Buffer.alloc(0), wanted), /invalid or truncated zip archive/);
   });
 
   it("never returns a damaged file, wherever the archive is cut or changed", () => {

@@ -13,7 +13,7 @@ export function zipMember(zip: Buffer, matches: (name: string) => boolean): Buff
     return findMember(zip, matches);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_OUT_OF_RANGE") throw error;
-    throw new Error("the zip archive is cut off or damaged", { cause: error });
+    throw new Error("the zip archive is truncated or damaged", { cause: error });
   }
 }
 
@@ -22,13 +22,13 @@ function findMember(zip: Buffer, matches: (name: string) => boolean): Buffer {
   const entries = zip.readUInt16LE(end + 10);
   let at = zip.readUInt32LE(end + 16);
   for (let index = 0; index < entries; index++) {
-    if (zip.readUInt32LE(at) !== 0x02014b50) throw new Error("the zip archive's directory is damaged");
+    if (zip.readUInt32LE(at) !== 0x02014b50) throw new Error("the central directory of the zip archive is damaged");
     const nameLength = zip.readUInt16LE(at + 28);
     const name = zip.toString("utf8", at + directoryHeaderSize, at + directoryHeaderSize + nameLength);
     if (matches(name)) return readMember(zip, at, name);
     at += directoryHeaderSize + nameLength + zip.readUInt16LE(at + 30) + zip.readUInt16LE(at + 32);
   }
-  throw new Error("the zip archive does not contain the server");
+  throw new Error("nats-server not found in the zip archive");
 }
 
 /** Finds the end record: the last one whose comment reaches exactly to the end of the archive. */
@@ -36,7 +36,7 @@ function findEnd(zip: Buffer): number {
   for (let at = zip.length - endSize; at >= 0; at--) {
     if (zip.readUInt32LE(at) === 0x06054b50 && zip.readUInt16LE(at + 20) === zip.length - at - endSize) return at;
   }
-  throw new Error("not a zip archive, or one that is cut off");
+  throw new Error("invalid or truncated zip archive");
 }
 
 function readMember(zip: Buffer, at: number, name: string): Buffer {

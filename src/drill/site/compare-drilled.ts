@@ -80,7 +80,7 @@ export async function compareAll(
         session === undefined || session instanceof Error
           ? notCompared(
               stream,
-              one.error ? `it was not restored: ${one.error.message}` : `it cannot be read: ${session?.message}`,
+              one.error ? `restore failed: ${one.error.message}` : `failed to read the stream: ${session?.message}`,
             )
           : await compareRestored(options, session, one);
       streams.push({ ...comparison, account, takenAt, restoreSeconds: one.seconds });
@@ -120,7 +120,9 @@ export function siteDifferences(
     ...(result?.comparison?.differences ?? []).flatMap(({ about, text }) =>
       ofAccounts.has(about) ? [`account ${about}: ${text}`] : [],
     ),
-    ...neverBackedUp.filter(isOwn).map((key) => `${names.inText(key)}: the site has it, but no backup has it`),
+    ...neverBackedUp
+      .filter(isOwn)
+      .map((key) => `${names.inText(key)}: the stream exists on the site but has no backup`),
   ];
   return [...new Set(reasons)];
 }

@@ -92,11 +92,14 @@ export async function makeDrillKeys(
     unproven: [
       ...(hasKeys
         ? []
-        : [`that your keys open the accounts: the drill used a key of its own; pass ${Flag.signingKeys}`]),
-      ...(given.system ? [] : [`that you have a user of the system account: pass ${Flag.systemCreds}`]),
-      ...(leaves.length > 0 ? ["that your leaf nodes connect: the drill used users of its own for that"] : []),
+        : [`whether your signing keys work (the drill used a temporary key; pass ${Flag.signingKeys} to test yours)`]),
+      ...(given.system ? [] : [`whether your system account credentials work (pass ${Flag.systemCreds} to test them)`]),
+      ...(leaves.length > 0 ? ["whether your leaf nodes can connect (the drill used temporary users)"] : []),
       ...(made.size > 0
-        ? [`that the users, limits and imports of ${names} come back: they are in a leaf node's file`]
+        ? [
+            `whether the users, limits and imports of ${names} can be restored (they are defined in a leaf node's ` +
+              "configuration file)",
+          ]
         : []),
     ],
     accessTo: (server) => {

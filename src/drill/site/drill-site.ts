@@ -38,8 +38,8 @@ export async function drillSite(repository: Repository, options: SiteDrillOption
   const report = await reportDrill(repository, options, async () => {
     const site = await readSiteRecord(repository);
     if (site === undefined) {
-      throw new RelightError("USAGE", "the repository has no backup of all accounts, so it cannot bring a site back", {
-        hint: `Pass ${Flag.allAccounts} to relight backup first. To drill only the streams, leave it out here.`,
+      throw new RelightError("USAGE", "cannot test a site restore: the repository has no backup of all accounts", {
+        hint: `Create a backup with ${Flag.allAccounts} first, or omit the flag to test only the streams.`,
       });
     }
     const selected = await selectSite(repository, options);
@@ -67,7 +67,9 @@ async function withoutOperator(
 ): Promise<RestoreDrillReport> {
   const report = await runDrill(repository, options);
   const differences = siteDifferences(backup, undefined, options.shard);
-  const unproven = ["that users, limits and imports come back: they are in the servers' files, which no backup has"];
+  const unproven = [
+    "whether users, limits and imports can be restored (they are defined in the server configuration files)",
+  ];
   return { ...report, passed: report.passed && differences.length === 0, site: { accounts: 0, differences, unproven } };
 }
 
@@ -119,7 +121,7 @@ async function runSiteDrill(
     wrap: (source, { entry }) => backups.get(keyOf(entry))?.wrap(source) ?? source,
     onResult: ({ key, messages, error, detail }) => {
       const seconds = detail?.status === "restored" ? detail.done.seconds : 0;
-      const one = backups.get(key)?.restored(detail ?? { error: error ?? "it was skipped" }, seconds);
+      const one = backups.get(key)?.restored(detail ?? { error: error ?? "the stream was skipped" }, seconds);
       if (one && isInShard(one.planned.record, shard)) restored.set(key, one);
       if (!error) onEvent?.({ kind: "restored", stream: key, messages, seconds });
     },
@@ -159,7 +161,7 @@ async function runSiteDrill(
 async function connect({ signal }: Context, options: SiteAccessOptions): Promise<SiteAccess> {
   return await SiteAccess.connect(options, signal).catch((error: unknown) => {
     if (!isRelightError(error, "AUTH_FAILED")) throw error;
-    const message = "servers with the stored JWTs refuse the user of the system account, so no restore could begin";
+    const message = "cannot start the restore: the test servers rejected the system account credentials";
     throw new RelightError("AUTH_FAILED", message, {
       cause: error,
       hint: "Check that the user belongs to this site, has not expired, and may connect from 127.0.0.1.",

@@ -57,8 +57,8 @@ export function planSiteDrill(
     memoryBytes: bytesOf(replicas.filter(isInMemory)),
   };
   const advice =
-    "A drill of the site needs room for all streams at once, and restores none in part. " +
-    `Without ${Flag.allAccounts}, streams are drilled in turns, and large ones in part.`;
+    `A site drill restores all streams in full at the same time. Omit ${Flag.allAccounts} to test streams in ` +
+    "batches and large streams partially.";
   checkRoom(plan, room, advice);
   return plan;
 }

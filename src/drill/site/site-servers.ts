@@ -88,10 +88,7 @@ export class SiteServers implements AsyncDisposable {
       gather(link, "$SYS.REQ.SERVER.PING", (pongs) => (areAll(pongs) ? 0 : 500));
     const pongs = await until(context, { withinMs: connectingMs, everyMs: 100 }, ping, areAll);
     if (areAll(pongs)) return;
-    throw new RelightError(
-      "SERVER_START_FAILED",
-      `only ${pongs.length} of the drill's ${this.count} servers are connected`,
-    );
+    throw new RelightError("SERVER_START_FAILED", `only ${pongs.length} of ${this.count} test servers connected`);
   }
 
   /** Kills all servers, and starts them again with their stores. Throws SERVER_START_FAILED. */

@@ -82,7 +82,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
       }
       const { found, hint } = await verify(scene);
       assert.equal(found.verdict, "damaged", found.reason);
-      const advice = new RegExp(`n4 can take it: relight stream cluster peer-remove THREE ${victim}$`, "m");
+      const advice = new RegExp(`n4 is available\\): relight stream cluster peer-remove THREE ${victim}$`, "m");
       assert.match(hint.join("\n"), advice);
       await replace(scene, victim);
       await scene.assertSame("THREE");

@@ -198,7 +198,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         await on.elected("ORDERS");
         const orders = new UndoScene("ORDERS", on.session, repository);
         const newer = await orders.publish(20);
-        await kill({ event: "progress", step: "restore:", text: "the server creates" });
+        await kill({ event: "progress", step: "restore:", text: "waiting for the server to create" });
         const outcome = await on.recover({ gone: [home] }, given);
         assert.equal(outcome.status, "recovered", told(outcome));
         newer.push(...(await orders.publish(1)));

@@ -64,7 +64,7 @@ describe("a recovery with a repository that is killed (SIGKILL) and continued on
       await backUp();
       await kill({ request: "STREAM.DELETE.ONE", when: "before" });
       await kill({ request: "STREAM.DELETE.ONE", when: "after" });
-      await kill({ event: "progress", step: "restore:APP/ONE", text: "the server creates" });
+      await kill({ event: "progress", step: "restore:APP/ONE", text: "waiting for the server to create" });
       const interrupted = hosts;
       let outcome: RecoveryOutcome | "killed" = "killed";
       while (outcome === "killed" && hosts < 20) outcome = await recover({ event: "step-ended", step: "" });

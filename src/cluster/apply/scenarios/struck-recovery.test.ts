@@ -142,7 +142,7 @@ describe("a recovery during which more goes wrong", () => {
       // Either the same request reached the next leader, or the first failure said nothing about the step.
       const removals = outcome.steps.filter(({ kind }) => kind === "peer-remove").map(({ state }) => state);
       assert.ok(["done", "unknown,done"].includes(removals.join()), removals.join());
-      if (removals.length > 1) assert.match(changes.join(), new RegExp(`${leader} no longer answers`));
+      if (removals.length > 1) assert.match(changes.join(), new RegExp(`${leader} stopped responding`));
       const after = await on.contents("ORDERS", "ONE");
       for (const [index, stream] of before.entries()) {
         assertSameStream(stream, after[index] ?? assert.fail(), { rolledBackToAckFloor: stream.name !== "ORDERS" });

@@ -43,7 +43,7 @@ for (const version of ["2.10", "2.15"]) {
       const steps = ["step-down:APP/THREE", "salvage:APP/THREE", "scale-down:APP/THREE"];
       const outcome = await scene.recover({}, { from, thresholds, only: new Set(steps) });
       const [stepDown, ...more] = outcome.steps;
-      assert.match(stepDown?.evidence.join() ?? "", /there was no leader to step down: .*10008.*no leader was elected/);
+      assert.match(stepDown?.evidence.join() ?? "", /step-down skipped \(no leader\): .*10008.*no leader was elected/);
       if (version === "2.15") {
         assert.deepEqual(more, []);
         assert.equal(outcome.left[0]?.step, "ask:leaderless:APP/THREE", JSON.stringify(outcome.left));

@@ -39,7 +39,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       const proposal = await watch.line("proposal", ({ plan }) => plan?.outlook === "act");
       const reasons = proposal.unasked?.reasons ?? [];
       assert.ok(
-        reasons.some(({ code, text }) => code === "runs" && /accepts connections but sends nothing/.test(text)),
+        reasons.some(({ code, text }) => code === "runs" && /accepts connections but does not respond/.test(text)),
         JSON.stringify(reasons),
       );
       await sleep(5_000);

@@ -41,7 +41,7 @@ function made({ step }: StepContext, path: string, manifest: Manifest): CarriedO
   const { content, times, created } = manifest;
   const { messages, streamLastSequence: lastSeq } = content;
   return {
-    evidence: [`${path}: ${messages} messages, up to sequence ${lastSeq}, read back and proven`],
+    evidence: [`saved and verified ${messages} messages (last sequence ${lastSeq}) in ${path}`],
     backups: [
       {
         account: step.target.account,

@@ -36,7 +36,7 @@ const carriers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, 
 export function carryOut(context: StepContext): Promise<CarriedOut> {
   const { kind, id } = context.step;
   if (kind === "wait" || kind === "ask" || kind === "add-node") {
-    throw new RelightError("INTERNAL", `${id} cannot be carried out by Relight`);
+    throw new RelightError("INTERNAL", `step ${id} cannot be run automatically`);
   }
   return carriers[kind](context);
 }
@@ -46,7 +46,7 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
   const { replicas } = context.step.arguments;
-  if (replicas === null) throw new RelightError("INTERNAL", `${context.step.id} does not say how many replicas`);
+  if (replicas === null) throw new RelightError("INTERNAL", `step ${context.step.id} does not specify a replica count`);
   const info = await api.streamInfo(stream);
   const { config } = info;
   const had = config.num_replicas ?? 1;
@@ -54,7 +54,7 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   const mayStop =
     had === 1 && replicas > 1 && originsOf(config).length > 0 && versionRules(api.serverVersion).scaleUpStopsCopies;
   const woken = mayStop ? await wakeCopy(context, info) : undefined;
-  return { ...woken, evidence: [`it had num_replicas ${had}`, answer, ...(woken?.evidence ?? [])] };
+  return { ...woken, evidence: [`previous num_replicas: ${had}`, answer, ...(woken?.evidence ?? [])] };
 }
 
 /**
@@ -72,7 +72,7 @@ export async function stepDown(context: StepContext): Promise<CarriedOut> {
     return { evidence: [await ask(api, subject, preferred === null ? undefined : { placement: { preferred } })] };
   } catch (error) {
     if (isRelightError(error, "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE")) {
-      return { evidence: [`there was no leader to step down: ${error.message}`] };
+      return { evidence: [`step-down skipped (no leader): ${error.message}`] };
     }
     throw error;
   }

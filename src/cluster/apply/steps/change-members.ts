@@ -25,20 +25,22 @@ const pingMs = 700;
  */
 export async function removeServer(context: StepContext): Promise<CarriedOut> {
   const { server, peer } = context.step.target;
-  if (server === null || peer === null) throw new RelightError("INTERNAL", `${context.step.id} names no server`);
+  if (server === null || peer === null)
+    throw new RelightError("INTERNAL", `step ${context.step.id} does not specify a server`);
   const answers = await pingServers(context.system, { longestMs: pingMs });
-  if (isUnknown(answers)) throw planOutdated("the servers no longer answer on the system account");
+  if (isUnknown(answers)) throw planOutdated("the servers stopped responding to system account requests");
   if (answers.some((answer) => answer.server.name === server))
-    throw planOutdated(`${server} answers, so it is not gone`);
+    throw planOutdated(`cannot remove ${server}: the server is still responding`);
   const body = context.view.rules.removesByPeerId ? { peer: "", peer_id: peer } : { peer: server };
   const codeOf = (error: unknown): unknown => (isRelightError(error, "API_ERROR") ? error.context.errCode : undefined);
   const isBusy = (error: unknown): boolean => codeOf(error) === ApiErrorCode.memberChangeInProgress;
   try {
     const answer = await retry(context, whileBusy, () => ask(systemApi(context), "SERVER.REMOVE", body), isBusy);
-    return { evidence: [`${answers.length} servers answered a ping, but not ${server}`, answer] };
+    return { evidence: [`${server} did not respond to a ping (responding servers: ${answers.length})`, answer] };
   } catch (error) {
     // An earlier request took effect although it was not answered.
-    if (codeOf(error) === ApiErrorCode.notAMember) return { evidence: [`${server} is no longer a member`] };
+    if (codeOf(error) === ApiErrorCode.notAMember)
+      return { evidence: [`${server} is no longer a member of the meta group`] };
     throw error;
   }
 }
@@ -56,7 +58,7 @@ export async function removePeer(context: StepContext): Promise<CarriedOut> {
     const code = isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
     const dropped = code === ApiErrorCode.peerRemapFailed && context.view.rules.streamPeerRemoveDropsAnyway;
     if (!dropped || context.step.verify.done !== "peer-dropped") throw error;
-    return { evidence: ["no server can take its place yet"] };
+    return { evidence: ["no replacement server is available yet"] };
   }
 }
 
@@ -72,19 +74,20 @@ export async function evacuate(context: StepContext): Promise<CarriedOut> {
  */
 export async function rescueMeta({ system, step }: StepContext): Promise<CarriedOut> {
   const { quorumNeeded } = step.arguments;
-  if (quorumNeeded === null) throw new RelightError("INTERNAL", `${step.id} does not say which quorum`);
+  if (quorumNeeded === null) throw new RelightError("INTERNAL", `step ${step.id} does not specify a quorum size`);
   const said: string[] = [];
   let done = 0;
   const body = JSON.stringify({ quorum_needed: quorumNeeded });
   const replies = await system.requestMany("$JS.API.META.RESCUE", body, { strategy: "timer", maxWait: 2_000 });
   for await (const reply of replies) {
     const answer = reply.json<{ server?: string; new_quorum?: number; error?: { description?: string } }>();
-    if (answer.error) said.push(`a server refused the rescue: ${answer.error.description ?? "no reason given"}`);
+    if (answer.error)
+      said.push(`a server rejected the quorum rescue request: ${answer.error.description ?? "no reason given"}`);
     else {
       done++;
       said.push(`${answer.server} lowered its quorum to ${answer.new_quorum}`);
     }
   }
   if (done > 0) return { evidence: said };
-  throw new RelightError("API_ERROR", said.join("; ") || "no server answered the rescue");
+  throw new RelightError("API_ERROR", said.join("; ") || "no server responded to the quorum rescue request");
 }

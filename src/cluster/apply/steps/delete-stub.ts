@@ -34,7 +34,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const stub = await askStub(context);
   const willBeRestored = !isDiscard(context.step);
   if (stub.kind === "answered" && !willBeRestored)
-    throw planOutdated(`${streamOf(context)} answers again, so it is not lost`);
+    throw planOutdated(`stream ${streamOf(context)} is responding again and was not deleted`);
   if (stub.kind === "answered" && !isReleasedAsDamaged(context) && mayHaveSomethingNew(context, stub.info))
     return await saveAndDelete(context, stub.info);
   const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
@@ -44,7 +44,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   try {
     return { evidence: [...seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
   } catch (error) {
-    if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [...seen, "it was already deleted"] };
+    if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [...seen, "the stream was already deleted"] };
     throw error;
   }
 }
@@ -83,12 +83,12 @@ async function askStub(context: StepContext): Promise<Stub> {
   } catch (error) {
     if (!isRelightError(error)) throw error;
     if (error.code !== "STREAM_NOT_FOUND" && (hasLeader || !silence.has(error.code))) throw error;
-    return { kind: "silent", text: `it did not answer: ${error.message}` };
+    return { kind: "silent", text: `the stream did not respond: ${error.message}` };
   }
 }
 
 const heldText = ({ state }: StreamInfo): string =>
-  `it held ${state.messages} messages and ended at sequence ${state.last_seq}`;
+  `the stream contained ${state.messages} messages (last sequence ${state.last_seq})`;
 
 /** Whether publishers can have reached the stream. Throws PLAN_OUTDATED if it has messages that the plan does not expect. */
 function mayHaveSomethingNew(context: StepContext, { config, state: { messages }, cluster }: StreamInfo): boolean {
@@ -96,7 +96,9 @@ function mayHaveSomethingNew(context: StepContext, { config, state: { messages }
   if ((isCutOff && isUnopened(holderOf({ config }))) || (messages === 0 && cluster && !cluster.leader)) return false;
   const isExpected = isCutOff || isNamed(context.view.request.words, keyOf(context)) || pendingRestoreOf(context);
   if (messages === 0 || isExpected) return true;
-  throw planOutdated(`${streamOf(context)} holds ${messages} messages, so it is not an empty stub`);
+  throw planOutdated(
+    `expected ${streamOf(context)} to be an empty placeholder stream, but it contains ${messages} messages`,
+  );
 }
 
 /** Throws if the stream could not be saved. It takes messages again then. */
@@ -113,7 +115,7 @@ async function saveAndDelete(context: StepContext, live: StreamInfo): Promise<Ca
     isWorthSaving: (blocked) => hasSomethingNew(context, blocked),
   });
   if (config.mirror && !kept.hasNoted) await kept.end(config.name).then(() => kept.close());
-  return { evidence: [...(kept.evidence.length > 0 ? kept.evidence : [heldText(live)]), "it was deleted"] };
+  return { evidence: [...(kept.evidence.length > 0 ? kept.evidence : [heldText(live)]), "the stream was deleted"] };
 }
 
 /** Whether a stub has messages that the backup lacks, or consumers that were made since the loss. */

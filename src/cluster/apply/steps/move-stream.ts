@@ -40,7 +40,7 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
   const { server } = context.step.target;
   const update = `STREAM.UPDATE.${config.name}`;
   const evidence = [
-    "it was moved through a second replica, which keeps its consumers",
+    "the stream was moved via a temporary second replica to preserve its consumers",
     await ask(api, update, { ...config, num_replicas: 2 }),
   ];
   try {
@@ -51,7 +51,7 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
       return leader && leader !== server
         ? ""
         : leader
-          ? `${leader} still leads ${config.name}`
+          ? `${leader} is still the leader of ${config.name}`
           : `${config.name} has no leader`;
     });
   } finally {
@@ -76,7 +76,10 @@ async function awaitWholeLeader(context: StepContext, lastSequence: number): Pro
   await untilNothingLacks(context, async () => {
     const info = await api.streamInfo(stream).catch(ignoring());
     if (!info || !isLed(info)) return lack;
-    lack = info.state.last_seq < lastSequence ? `the leader of ${stream} lacks messages, so it keeps two replicas` : "";
+    lack =
+      info.state.last_seq < lastSequence
+        ? `keeping two replicas of ${stream} because its leader is missing messages`
+        : "";
     if (lack !== "") await ask(api, `STREAM.LEADER.STEPDOWN.${stream}`).catch(ignoring());
     return lack;
   });
@@ -104,7 +107,7 @@ function behind(what: string, cluster: ClusterInfo | null | undefined): string {
   if (!cluster?.leader) return `${what} has no leader`;
   if (follower === undefined) return `${what} has no second replica yet`;
   const { current, lag = 0 } = follower;
-  return current && lag === 0 ? "" : `${follower.name} is ${lag} entries behind for ${what}`;
+  return current && lag === 0 ? "" : `the replica of ${what} on ${follower.name} is ${lag} entries behind`;
 }
 
 /**
@@ -128,7 +131,7 @@ async function untilNothingLacks(context: StepContext, lacking: () => Promise<st
       if (lack !== "" && clock.monotonic() - since > stuckMs) {
         throw new RelightError(
           "STEP_UNVERIFIED",
-          `${step.id} could not be verified: no progress for ${Math.round(stuckMs / 1000)} s (${lack})`,
+          `failed to verify step ${step.id}: no progress for ${Math.round(stuckMs / 1000)} s (${lack})`,
         );
       }
     } else {

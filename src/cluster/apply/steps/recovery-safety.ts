@@ -12,6 +12,7 @@ import { placeText, type SavedStream } from "../../../restore/journal/safety/sav
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import type { SwapSafety } from "../../../restore/swap/swap-safety.ts";
 import { directorySources } from "../../../source/directory-source.ts";
+import { countText } from "../../../text/text.ts";
 import { originsOf } from "../../plan/view.ts";
 import { withMeanwhile, withSnapshot } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
@@ -68,9 +69,9 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     if (pending?.snapshot !== undefined && !this.#inRepository) {
       throw new RelightError(
         "BACKUP_NOT_FOUND",
-        `the newest messages of ${stream} are in snapshot ${pending.snapshot}`,
+        `cannot access snapshot ${pending.snapshot}, which contains the newest messages of ${stream}`,
         {
-          hint: "Run the command again with -r and the repository that this recovery began with.",
+          hint: "Rerun the command with -r and the repository that the recovery was started with.",
         },
       );
     }
@@ -118,8 +119,10 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
           : withMeanwhile(ledger, target, { backup: place.directory, ...held }),
       );
     }
-    const text = `the ${messages} messages that it held were saved to ${placeText(place)}`;
-    this.evidence.push(isMerged || messages === 0 ? text : `${warningMark}${text}; its restore does not merge them`);
+    const text = `saved ${countText(messages, "existing message")} to ${placeText(place)}`;
+    this.evidence.push(
+      isMerged || messages === 0 ? text : `${warningMark}${text} (not included in the restored stream)`,
+    );
   }
 
   async noteComplete(swap: BegunSwap, info: StreamInfo): Promise<void> {
@@ -149,7 +152,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
   }
 
   #fail(error: RelightError): RelightError {
-    if (!this.#failure) this.evidence.push(`${warningMark}the repository has no safety backup of it: ${error.message}`);
+    if (!this.#failure)
+      this.evidence.push(`${warningMark}failed to save a safety backup to the repository: ${error.message}`);
     this.#failure ??= error;
     return error;
   }

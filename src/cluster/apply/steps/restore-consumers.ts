@@ -28,8 +28,8 @@ export async function restoreConsumers(context: StepContext): Promise<CarriedOut
   const { view, step, snapshots } = context;
   const stream = view.streamsByKey.get(keyOf(context));
   if (!stream || !snapshots) {
-    throw new RelightError("RESTORE_REFUSED", `${step.id} needs a repository that can be written`, {
-      hint: "Run the recovery again with the current state of the repository.",
+    throw new RelightError("RESTORE_REFUSED", `step ${step.id} requires a writable repository`, {
+      hint: "Rerun the recovery against the current state of the repository.",
     });
   }
   const { repository } = await snapshots();
@@ -82,7 +82,7 @@ async function findLateLosses(
     .map(({ name, position }) => ({
       step: `ask:consumer:${key} > ${name}`,
       text: positionLossText(`${key} > ${name}`, "skipped", position),
-      hint: `To restore its position, run: ${shellCommand`relight undo ${key} --consumer ${name}`}`,
+      hint: `To restore the consumer's position, run: ${shellCommand`relight undo ${key} --consumer ${name}`}`,
     }));
 }
 
@@ -110,8 +110,8 @@ async function chooseUndo(
 
 const notInBackup = (key: string, { name, text, position }: LostPosition): ManualCheck => ({
   step: `ask:consumer:${key} > ${name}`,
-  text: `${text}; no backup has its position from before the loss`,
-  hint: `Create the consumer again with opt_start_seq ${position + 1}.`,
+  text: `${text}; no backup contains the consumer's earlier position`,
+  hint: `Recreate the consumer with opt_start_seq ${position + 1}.`,
 });
 
 async function runUndo(context: StepContext, repository: Repository, undo: ConsumerUndo): Promise<CarriedOut> {
@@ -126,18 +126,18 @@ async function runUndo(context: StepContext, repository: Repository, undo: Consu
     tool: context.tool,
     signal: context.signal,
     agree: async (plans) => {
-      for (const text of plans.flatMap(({ warnings }) => warnings)) context.warn?.(`${key}: ${text}`);
+      for (const text of plans.flatMap(({ warnings }) => warnings)) context.warn?.(text);
       return true;
     },
     onEvent: (event) => {
       if (event.kind === "notice") context.say(event.text);
-      if (event.kind === "blocking") context.say("publishers get errors until the stream is rebuilt");
+      if (event.kind === "blocking") context.say("the stream rejects publishes until it is rebuilt");
     },
   });
   if (result?.status === "failed" || result?.status === "refused") throw result.error;
-  if (result?.status === "skipped") return { evidence: [`no consumer of ${key} had to be moved`] };
+  if (result?.status === "skipped") return { evidence: [`the consumer positions of ${key} are already correct`] };
   if (result?.status !== "restored")
-    throw new RelightError("RESTORE_FAILED", `the consumers of ${key} were not restored`);
+    throw new RelightError("RESTORE_FAILED", `failed to restore the consumers of ${key}`);
   if (watchOf(result)) context.watched?.push({ ...result, stream: key });
   const moves = (result.plan.merge?.moved?.moves ?? []).map((move) => {
     const lines = [`${moveText(move, true)}.`, ...deliveryLines({ ...move, kept: undefined })];

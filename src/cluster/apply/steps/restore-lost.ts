@@ -51,9 +51,11 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   const { step, view } = context;
   const stream = streamOf(context);
   const { backup, newer } = step.arguments;
-  if (backup === null || !context.sourcesAt) throw new RelightError("INTERNAL", `${step.id} has no backup`);
+  if (backup === null || !context.sourcesAt)
+    throw new RelightError("INTERNAL", `step ${step.id} does not specify a backup`);
   const sources = await context.sourcesAt(backup, stream);
-  if (sources.length === 0) throw new RelightError("BACKUP_NOT_FOUND", `${backup} holds no backup of ${stream}`);
+  if (sources.length === 0)
+    throw new RelightError("BACKUP_NOT_FOUND", `${backup} does not contain a backup of ${stream}`);
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
   const isMirrored = view.copies
@@ -139,15 +141,16 @@ async function restore(
     signal: context.signal,
     agree: async (plans) => {
       const swaps = plans.filter(({ merge }) => merge && merge.found !== "missing");
-      for (const text of swaps.flatMap(({ warnings }) => warnings)) context.warn?.(`${keyOf(context)}: ${text}`);
+      for (const text of swaps.flatMap(({ warnings }) => warnings)) context.warn?.(text);
       return true;
     },
     onEvent: (event) => {
       if (event.kind === "notice") context.say(event.text);
-      if (event.kind === "blocking") context.say("its publishers get errors until it is merged");
+      if (event.kind === "blocking") context.say("the stream rejects publishes until the merge finishes");
       if (event.kind === "sending") context.say(`${event.bytes} of ${event.totalBytes} bytes sent`);
-      if (event.kind === "finishing") context.say("the server creates the stream");
-      if (event.kind === "replicating") context.say("proven on its leader; the other replicas are catching up");
+      if (event.kind === "finishing") context.say("waiting for the server to create the stream");
+      if (event.kind === "replicating")
+        context.say("verified on the leader, waiting for the other replicas to catch up");
     },
   });
   if (result && watchOf(result)) context.watched?.push({ ...result, stream: keyOf(context) });
@@ -210,22 +213,22 @@ function evidenceOf(result: StreamRestoreResult | undefined, backup: string): re
   const keys = result && "done" in result ? result.done?.keys : undefined;
   // A key that was written during the merge has a newer value, which stays.
   if (keys?.left.every(({ outcome }) => outcome === "changed")) {
-    const text = `the bucket kept what it had, and got ${countText(keys.broughtBack, "value")} back`;
+    const text = `restored ${countText(keys.broughtBack, "value")} and kept the bucket's existing values`;
     return [text, ...(result?.plan?.warnings ?? [])].map((one) => warningMark + one);
   }
   if (result?.status === "failed" || result?.status === "refused") throw result.error;
-  if (result?.status === "skipped") return [`it lacks nothing of ${backup}`];
-  if (result?.status !== "restored") throw new RelightError("RESTORE_FAILED", `${backup} was not restored`);
+  if (result?.status === "skipped") return [`the stream already contains all messages from ${backup}`];
+  if (result?.status !== "restored") throw new RelightError("RESTORE_FAILED", `failed to restore ${backup}`);
   const { merge, warnings, changes } = result.plan;
   const { outcome, seconds, info } = result.done;
   const { messages, last_seq } = info.state;
   const exact = outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
   return [
-    `restored from ${backup} in ${seconds.toFixed(1)} s: ${messages} messages, up to sequence ${last_seq}`,
+    `restored ${messages} messages (last sequence ${last_seq}) from ${backup} in ${seconds.toFixed(1)} s`,
     ...addressLines([result.plan]),
     merge
       ? warningMark + mergedText(merge, messages)
-      : `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,
+      : `${exact} of ${outcome.consumers.length} consumer positions match the backup`,
     ...(merge?.moved?.moves ?? []).map(
       (move) => warningMark + [`${moveText(move)}.`, ...deliveryLines(move)].join(" "),
     ),
@@ -238,10 +241,10 @@ function evidenceOf(result: StreamRestoreResult | undefined, backup: string): re
 function mergedText({ renumbered, removedAgain, fromCopies }: MergePlan, messages: number): string {
   const left = removedAgain.reduce((sum, one) => sum + one.messages, 0);
   return [
-    `merged with all that came after the backup, it has ${countText(messages, "message")}`,
-    ...fromCopies.map((one) => `${groupDigits(one.messages)} of them from ${one.stream}`),
-    ...(renumbered ? [`new sequences for ${countText(renumbered.messages, "newer one")}`] : []),
-    ...(left > 0 ? [`its limits leave no room for ${countText(left, "old one")}`] : []),
+    `merged the backup with newer data (${countText(messages, "message")} in total)`,
+    ...fromCopies.map((one) => `${groupDigits(one.messages)} recovered from ${one.stream}`),
+    ...(renumbered ? [`${countText(renumbered.messages, "newer message")} renumbered`] : []),
+    ...(left > 0 ? [`${countText(left, "old message")} dropped due to stream limits`] : []),
   ].join("; ");
 }
 
@@ -253,7 +256,7 @@ async function freeOrphanedName(context: StepContext): Promise<boolean> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
   if (await api.findStream(stream)) return false;
-  context.say("the server says that the name is taken, but has no such stream: the name is deleted first");
+  context.say("deleting a stale stream assignment that is blocking the restore");
   await ask(api, `STREAM.DELETE.${stream}`).catch(ignoring("STREAM_NOT_FOUND"));
   // The server answers before the deletion has reached all servers.
   await pause(context, 2_000);

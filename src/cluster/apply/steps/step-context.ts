@@ -75,11 +75,11 @@ const answerMs = 4_000;
 export async function ask(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
   try {
     await api.request(subject, body, { timeoutMs: answerMs });
-    return `${api.prefix}.${subject} was answered`;
+    return `${api.prefix}.${subject} succeeded`;
   } catch (error) {
     const unknown = error instanceof RelightError && (error.code === "TIMEOUT" || error.code === "CONNECTION_LOST");
     if (!unknown || api.connection.isClosed()) throw error;
-    return `${api.prefix}.${subject} was not answered within ${answerMs / 1000} s; the next probe shows whether it took effect`;
+    return `${api.prefix}.${subject} timed out after ${answerMs / 1000} s; the next probe will check the result`;
   }
 }
 
@@ -88,14 +88,15 @@ export const systemApi = ({ system }: StepContext): JetStreamApi => new JetStrea
 
 /** Throws INTERNAL if the account of the step has no session. */
 export function accountOf({ account, step }: StepContext): Session {
-  if (account === undefined) throw new RelightError("INTERNAL", `${step.id} needs a session of its account`);
+  if (account === undefined)
+    throw new RelightError("INTERNAL", `step ${step.id} requires a connection to the stream's account`);
   return account;
 }
 
 /** The name of the step's stream. */
 export function streamOf({ step }: StepContext): string {
   const { stream } = step.target;
-  if (stream === null) throw new RelightError("INTERNAL", `${step.id} names no stream`);
+  if (stream === null) throw new RelightError("INTERNAL", `step ${step.id} does not specify a stream`);
   return stream;
 }
 

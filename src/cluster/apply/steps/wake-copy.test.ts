@@ -45,7 +45,7 @@ describe("copies that get their replicas back", () => {
       await publishAll(nc, [{ subject: "in" }]);
       const left = carried.flatMap(({ checks = [] }) => checks.map(({ step, text }) => `${step}: ${text}`));
       if (versionRules(api.serverVersion).scaleUpStopsCopies) {
-        assert.match(left.join("\n"), /^ask:copy:A\/PURGED: .*could copy messages again[^\n]*$/);
+        assert.match(left.join("\n"), /^ask:copy:A\/PURGED: .*could copy deleted messages again[^\n]*$/);
         assert.deepEqual(steppedDown.sort(), names.toSorted());
       } else assert.deepEqual([left, steppedDown], [[], []]);
       await allHave(2);

@@ -14,15 +14,17 @@ export async function wakeCopy(context: StepContext, before: StreamInfo): Promis
   const { name } = before.config;
   const leave = (obstacle: string): CarriedOut => {
     const stepDown = shellCommand`nats stream cluster step-down ${name}`;
-    const text = `${keyOf(context)} may have stopped copying when it got its replicas. It was not given a new leader: ${obstacle}`;
-    const hint = `If new messages of its origins do not arrive, run: ${stepDown}`;
+    const text =
+      `${keyOf(context)} may have stopped mirroring or sourcing after it was scaled up. Leader step-down was ` +
+      `skipped: ${obstacle}`;
+    const hint = `If new messages from the origin streams do not arrive, run: ${stepDown}`;
     return { evidence: [], checks: [{ step: `ask:copy:${keyOf(context)}`, text, hint }] };
   };
   try {
     const obstacle = await obstacleToNewLeader(context, before);
     if (obstacle !== undefined) return leave(obstacle);
     const answer = await ask(accountOf(context).api, `STREAM.LEADER.STEPDOWN.${name}`);
-    return { evidence: [`${answer}: a copy may stop when it gets replicas, and a new leader goes on`] };
+    return { evidence: [`${answer} (a new leader resumes mirroring or sourcing, which can stall after a scale-up)`] };
   } catch (error) {
     return leave(asRelightError(error).message);
   }
@@ -33,10 +35,10 @@ async function obstacleToNewLeader(context: StepContext, { config, state }: Stre
   const { api } = accountOf(context);
   await awaitQuorum(api, config.name, mergeWait(state.bytes), context);
   if (await replicasBehind(api, config.name, mergeWait(state.bytes), context))
-    return "its replicas are not current yet";
+    return "the replicas are still catching up";
   // A new leader knows only from the stream's messages how far each source has got.
   const info = await onceKnown(api, () => api.streamInfo(config.name), context);
   const positions = await sourcePositions(api, info, config.sources ?? [], context.signal);
   if ([...positions.values()].every(({ isExact }) => isExact)) return undefined;
-  return "that could copy messages again that the stream has removed";
+  return "a new leader could copy deleted messages again";
 }
