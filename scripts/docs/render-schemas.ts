@@ -24,6 +24,7 @@ export interface Schema {
   readonly const?: unknown;
   readonly enum?: readonly unknown[];
   readonly properties?: Readonly<Record<string, Schema>>;
+  readonly patternProperties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
   readonly additionalProperties?: Schema | boolean;
   readonly items?: Schema;
@@ -81,7 +82,7 @@ export function renderSchemas(): ReadonlyMap<string, string> {
   };
 
   const schemas = {
-    agent: { title: "Configuration of relight agent: relight.yaml", ...configurationKind.schema },
+    agent: { title: "Relight configuration file (relight.yaml)", ...configurationKind.schema },
     ...mapValues<Schema, Schema>(documents, (document, file) => render(file, document)),
   };
   return new Map(

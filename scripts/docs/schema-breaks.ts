@@ -27,7 +27,7 @@ export function schemaBreaks(before: SchemaFiles, after: SchemaFiles): readonly 
       const { properties = {}, required = [] } = old.schema;
       const optional = required.filter((key) => !meant.some(({ schema }) => schema.required?.includes(key)));
       return [
-        ...Object.keys(properties).flatMap((key) => inside(`${path}.${key}`, (schema) => schema.properties?.[key])),
+        ...Object.keys(properties).flatMap((key) => inside(`${path}.${key}`, (schema) => propertyOf(schema, key))),
         ...optional.map((key) => `${path}.${key} may be missing`),
         ...inside(`${path}[]`, (schema) => schema.items),
         ...inside(`${path}.*`, (schema) => schema.additionalProperties),
@@ -47,6 +47,10 @@ export function schemaBreaks(before: SchemaFiles, after: SchemaFiles): readonly 
   );
   return [...new Set(breaks)];
 }
+
+/** A renamed configuration key is still accepted through `patternProperties`. */
+const propertyOf = ({ properties, patternProperties = {} }: Schema, key: string): Schema | undefined =>
+  properties?.[key] ?? Object.entries(patternProperties).find(([pattern]) => new RegExp(pattern).test(key))?.[1];
 
 /** The keys that tell the objects of a union apart. */
 const tags = ["type", "command", "status"];

@@ -38,11 +38,11 @@ export function accountsOf(
     password,
     token,
     nkey,
-    jsDomain: given["js domain"],
-    tlsca: given["tls ca"],
-    tlscert: given["tls cert"],
-    tlskey: given["tls key"],
-    tlsfirst: given["tls first"],
+    jsDomain: given.js_domain,
+    tlsca: given.tls_ca,
+    tlscert: given.tls_cert,
+    tlskey: given.tls_key,
+    tlsfirst: given.tls_first,
   };
   const files: readonly (string | undefined)[] = creds ?? [undefined];
   const accounts: readonly AccountSettings[] = context
@@ -66,10 +66,14 @@ export function checkConnection(connection: ConnectionFlags, key: string, text: 
 
 const credentials = ["creds", "user", "token", "nkey"] as const;
 const pairs = [
-  ["user", "password", "`user` needs a `password`"],
-  ["password", "user", "`password` is that of a NATS `user`; the repository's belongs into a `password file`"],
-  ["tls cert", "tls key", "`tls cert` needs a `tls key`"],
-  ["tls key", "tls cert", "`tls key` needs a `tls cert`"],
+  ["user", "password", "`user` requires `password`"],
+  [
+    "password",
+    "user",
+    "`password` is the NATS password and requires `user`; for the repository password, use `password_file`",
+  ],
+  ["tls_cert", "tls_key", "`tls_cert` requires `tls_key`"],
+  ["tls_key", "tls_cert", "`tls_key` requires `tls_cert`"],
 ] as const;
 
 /** Returns whether the keys fit together. */
@@ -77,16 +81,16 @@ function checkKeys(given: Given, text: ConfigurationText, mayLack: boolean): boo
   const has = (key: keyof Given): boolean => given[key] !== undefined;
   const faults: (readonly [key: keyof Given, text: string])[] = [];
   if (!has("context") && !has("server") && !mayLack) {
-    faults.push(["server", "no account is named: `context`, or `server` with its credentials, is missing"]);
+    faults.push(["server", "no NATS connection is configured; set `context`, or `server` and its credentials"]);
   }
-  if (has("context") && has("server")) faults.push(["server", "a context names its servers itself"]);
+  if (has("context") && has("server")) faults.push(["server", "`context` and `server` are mutually exclusive"]);
   for (const [key, other, fault] of pairs) if (has(key) && !has(other)) faults.push([key, fault]);
   const [first, ...others] = credentials.filter(has);
-  for (const key of others) faults.push([key, `give either \`${first}\` or \`${key}\``]);
-  const forServer = [...credentials, "tls ca", "tls cert", "tls first", "js domain"] as const;
-  for (const key of has("server") ? [] : forServer.filter(has)) faults.push([key, `\`${key}\` needs a \`server\``]);
+  for (const key of others) faults.push([key, `\`${first}\` and \`${key}\` are mutually exclusive`]);
+  const forServer = [...credentials, "tls_ca", "tls_cert", "tls_first", "js_domain"] as const;
+  for (const key of has("server") ? [] : forServer.filter(has)) faults.push([key, `\`${key}\` requires \`server\``]);
   for (const key of ["context", "creds"] as const)
-    if (given[key]?.length === 0) faults.push([key, "this list is empty"]);
+    if (given[key]?.length === 0) faults.push([key, `\`${key}\` must not be an empty list`]);
   for (const [key, fault] of faults) text.wrong([key], fault);
   return faults.length === 0;
 }

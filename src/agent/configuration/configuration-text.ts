@@ -30,16 +30,16 @@ export interface Fault {
   readonly text: string;
 }
 
-const needsQuotes = 'a text that begins with * needs quotes: "*_TMP"';
+const needsQuotes = 'values that start with * must be quoted, for example "*_TMP"';
 
 /** What the parser's own words do not tell. */
 const plainer: Partial<Record<YAMLError["code"], string>> = {
   BAD_ALIAS: needsQuotes,
-  BAD_DQ_ESCAPE: "a backslash has a meaning between double quotes; use single quotes",
-  BLOCK_AS_IMPLICIT_KEY: "a second key in this line, or a line that is indented too far",
-  MISSING_CHAR: "something is missing here: a colon with a blank after it, or a closing quote or bracket",
-  MULTIPLE_DOCS: "a second document begins here; remove the line with ---",
-  TAB_AS_INDENT: "this line is indented with a tab; use spaces",
+  BAD_DQ_ESCAPE: "invalid escape sequence; put values with backslashes in single quotes",
+  BLOCK_AS_IMPLICIT_KEY: "unexpected nested key; check the indentation, and use one key per line",
+  MISSING_CHAR: "syntax error: missing colon and space after a key, or unclosed quote or bracket",
+  MULTIPLE_DOCS: "multiple YAML documents are not supported; remove the --- line",
+  TAB_AS_INDENT: "tabs are not allowed for indentation; use spaces",
 };
 
 /** A file with more faults is no configuration at all. */
@@ -66,8 +66,8 @@ export class ConfigurationText {
     const onError = (error: NodeJS.ErrnoException): never => {
       if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
       const make = shellCommand`relight agent example > ${path}`;
-      const hint = `Name another one with RELIGHT_CONFIG or the agent's ${Flag.agentConfig}, or make it with: ${make}`;
-      throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
+      const hint = `Specify a configuration file with ${Flag.agentConfig} or RELIGHT_CONFIG, or create one: ${make}`;
+      throw new RelightError("FILE_SYSTEM", `configuration file not found: ${path}`, { hint });
     };
     const bytes = await readLimited(path, { kind: "a configuration", code, onError });
     return new ConfigurationText(savedText(bytes, { name: path, code }), path);
@@ -80,7 +80,7 @@ export class ConfigurationText {
     this.#lines.addNewLine(0);
     for (const { index } of text.matchAll(/\n/g)) this.#lines.addNewLine(index + 1);
     if (saved.includes("\r") && !saved.includes("\n")) {
-      this.doubt(undefined, "the lines end with CR alone, which other programs misread; save the file with LF");
+      this.doubt(undefined, "the file has CR line endings, which other tools may misread; convert them to LF");
     }
     for (const mark of editorMarks(text)) this.#add(mark.offset, mark.text);
     this.#checkStructure(text);
@@ -156,10 +156,10 @@ export class ConfigurationText {
     let errors = 0;
     for (const lexeme of new Lexer().lex(text)) {
       for (const { type } of parser.next(lexeme)) if (type === "error") errors++;
-      if (errors > 10_000) return this.#add(0, "this file is not YAML");
+      if (errors > 10_000) return this.#add(0, "the file is not valid YAML");
       // The document and the innermost value are on the stack too.
       if (parser.stack.length > deepestNesting + 2)
-        return this.#add(parser.offset, `this is nested more than ${deepestNesting} levels deep`);
+        return this.#add(parser.offset, `the YAML is nested more than ${deepestNesting} levels deep`);
     }
   }
 

@@ -19,9 +19,9 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
     isNever(schedule) ? "never" : whenText(schedule, now) + more;
   const exceptions = targets.exceptions.flatMap((one) => (targetText(one) ? `${one.match}: ${targetText(one)}` : []));
   const { perStream = [] } = retention.policy;
-  const streamRulesNote = perStream.length > 0 ? "; the rules per stream apply there too" : "";
+  const streamRulesNote = perStream.length > 0 ? "; per-stream rules also apply" : "";
   return [
-    ...(shard ? [{ what: "shard", text: `${shardText(shard)}, one of ${shard.count} that share the streams` }] : []),
+    ...(shard ? [{ what: "shard", text: `${shardText(shard)} (streams are split across ${shard.count} agents)` }] : []),
     { what: "targets", text: targetText(targets) + (exceptions.length ? `; ${shortTextList(exceptions, 10)}` : "") },
     { what: "backup", text: when(backup) },
     { what: "verify", text: when(verify.when, `; reads ${Number((verify.share * 100).toFixed(4))}% of the data`) },
@@ -43,8 +43,8 @@ const isNever = (schedule: Schedule): boolean => "everyMs" in schedule && !Numbe
 function targetText(target: { readonly loseAtMostMs: number | null; readonly backWithinMs: number | null }): string {
   const { loseAtMostMs, backWithinMs } = target;
   return [
-    ...(loseAtMostMs === null ? [] : [`lose at most ${durationWords(loseAtMostMs)}`]),
-    ...(backWithinMs === null ? [] : [`back within ${durationWords(backWithinMs)}`]),
+    ...(loseAtMostMs === null ? [] : [`RPO ${durationWords(loseAtMostMs)}`]),
+    ...(backWithinMs === null ? [] : [`RTO ${durationWords(backWithinMs)}`]),
   ].join(", ");
 }
 
@@ -55,5 +55,5 @@ function whenText(schedule: Schedule, now: Date): string {
   const next = new Cron(cron, { timezone: timeZone })
     .nextRuns(2, now)
     .map((at) => at.toLocaleString("sv", { timeZone }));
-  return `by "${cron}", next at ${nameList(next)} (${timeZone})`;
+  return `cron "${cron}", next runs at ${nameList(next)} (${timeZone})`;
 }

@@ -14,9 +14,10 @@ function duration(wanted: string, { months, orNever = false }: DurationRule): Ki
   return scalar(wanted, orNever ? { anyOf: [written, { enum: ["never", false] }] } : written, (typed, text, node) => {
     if (orNever && switchOf(typed) === false) return Number.POSITIVE_INFINITY;
     const ms = parseWrittenDuration(typed);
-    if (ms === undefined && /^[\d.]+$/.test(typed)) throw new TypeError(`"${typed}" needs a unit: s, m, h or d`);
+    if (ms === undefined && /^[\d.]+$/.test(typed))
+      throw new TypeError(`missing unit in duration "${typed}"; add s, m, h or d`);
     if (ms === undefined || ms <= 0) return undefined;
-    if (ms < 1_000) throw new RangeError(`"${typed}" is less than a second; minutes are written as m`);
+    if (ms < 1_000) throw new RangeError(`"${typed}" is shorter than one second; use m for minutes`);
     const { unit, count = 0, advice } = ambiguousUnit(typed) ?? {};
     const meaning = `"${typed}" means ${durationWords(ms)}; ${advice}`;
     if (unit === "M" && count > months) throw new RangeError(meaning);

@@ -14,13 +14,16 @@ const marks: readonly (readonly [pattern: RegExp, say: (found: string) => string
     new RegExp(oddSpace),
     (found) =>
       /[\u200b\u2060\ufeff]/.test(found)
-        ? `this is an invisible character (${codeOf(found)}); delete it`
-        : `this is a no-break space or another special one (${codeOf(found)}); type an ordinary space`,
+        ? `unexpected invisible character (${codeOf(found)}); delete it`
+        : `unexpected Unicode space (${codeOf(found)}); replace it with a regular space`,
   ],
-  [/(?<=(?:^|[:,[{-])[ \t]{0,40})[“”„‘’«»]/, (found) => `quotes have to be straight ("), not ${found}`],
-  [/(?<=^ {0,40})[–—•](?= )/, (found) => `an entry of a list begins with a hyphen (-), not with ${found}`],
+  [
+    /(?<=(?:^|[:,[{-])[ \t]{0,40})[“”„‘’«»]/,
+    (found) => `unexpected typographic quote ${found}; use straight quotes (")`,
+  ],
+  [/(?<=^ {0,40})[–—•](?= )/, (found) => `list items must start with a hyphen (-), not ${found}`],
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are looked for
-  [/[\u0000-\u0008\u000b-\u001f]/, (found) => `this is a control character (${codeOf(found)}); delete it`],
+  [/[\u0000-\u0008\u000b-\u001f]/, (found) => `unexpected control character (${codeOf(found)}); delete it`],
 ];
 
 const codeOf = (character: string): string =>
@@ -28,9 +31,10 @@ const codeOf = (character: string): string =>
 
 /** The first mark of each line. Comments and quoted text may hold anything. Pure. */
 export function editorMarks(text: string): readonly EditorMark[] {
-  if (text.startsWith("{\\rtf")) return [{ offset: 0, text: "this file is rich text (RTF); save it as plain text" }];
+  if (text.startsWith("{\\rtf"))
+    return [{ offset: 0, text: "the file is in rich text format (RTF); save it as plain text" }];
   const fence = text.search(/^```/m);
-  if (fence >= 0) return [{ offset: fence, text: "lines with ``` belong to Markdown; delete them" }];
+  if (fence >= 0) return [{ offset: fence, text: "unexpected Markdown code fence (```); remove the line" }];
   return [...text.matchAll(/[^\n]+/g)].flatMap(({ 0: line, index: start }) => {
     if (!/[^\t -~]/.test(line)) return [];
     const bare = line.replace(quotedOrComment, (part) => "_".repeat(part.length));

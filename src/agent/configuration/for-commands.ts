@@ -51,8 +51,8 @@ export const readChoice = (text: ConfigurationText): Values<typeof choiceKeys> =
 
 export function readFileTargets(text: ConfigurationText): FileTargets {
   const given = readPart(text, { ...choiceKeys, ...promiseKeys });
-  const loseAtMostMs = given["lose at most"];
-  const choice = { streams: given.streams ?? null, exclude: given.exclude ?? [] };
+  const loseAtMostMs = given.rpo;
+  const choice = { streams: given.include ?? null, exclude: given.exclude ?? [] };
   return { ...choice, exceptions: exceptionsOf(given), ...(loseAtMostMs !== undefined && { loseAtMostMs }) };
 }
 

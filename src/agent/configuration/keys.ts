@@ -2,6 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { addressForms, storeOptions } from "../../repository/store/store-kinds.ts";
 import * as time from "./durations.ts";
 import {
+  formerly,
   type Keys,
   type Kind,
   list,
@@ -18,9 +19,12 @@ import * as of from "./scalars.ts";
 
 /** When something is done. */
 const whenKeys = {
-  every: optional(time.short, "5m", "How often."),
-  cron: optional(of.cron, '"0 3 * * *"', "In place of `every`."),
-  "time zone": optional(of.timeZone, "Europe/Berlin", "For `cron`; default: the host's."),
+  every: optional(time.short, "5m", "Interval between runs."),
+  cron: optional(of.cron, '"0 3 * * *"', "Cron schedule, instead of `every`."),
+  timezone: formerly(
+    "time zone",
+    optional(of.timeZone, "Europe/Berlin", "Time zone for `cron`. Default: the host's time zone."),
+  ),
 } satisfies Keys;
 
 /** The settings of all kinds of store. `storeSettingsOf` reads their values, so they need no types. */
@@ -28,38 +32,45 @@ function storeKeys(isCopy: boolean): object {
   const kinds: Readonly<Record<string, Kind<string>>> = { url: of.endpoint, file: of.path };
   const entries = storeOptions.flatMap(({ words, value, check, key }) => {
     const kind = check ? of.checkedText(check.wanted, check.fits) : (kinds[value] ?? of.text);
-    return key && (isCopy || !key.onlyForCopies) ? [[words.join(" "), optional(kind, key.example, key.about)]] : [];
+    return key && (isCopy || !key.onlyForCopies) ? [[words.join("_"), optional(kind, key.example, key.about)]] : [];
   });
   return Object.fromEntries(entries);
 }
 
 /** What opens a repository. */
 const repositoryKeys = {
-  "password file": optional(of.path, "password", "File with the repository's password; default: $RELIGHT_PASSWORD."),
-  "password command": optional(of.command, "pass relight", "Shell command that prints the password."),
-  identity: optional(list(of.path), "key.txt", "File with a secret age key, in place of a password."),
+  password_file: optional(
+    of.path,
+    "password",
+    "File that contains the repository password. Default: $RELIGHT_PASSWORD_FILE, $RELIGHT_PASSWORD_COMMAND or $RELIGHT_PASSWORD.",
+  ),
+  password_command: optional(of.command, "pass relight", "Shell command that prints the repository password."),
+  identity: optional(list(of.path), "key.txt", "age identity file (private key), instead of a password."),
 } satisfies Keys;
 
 /** Which backups stay. */
 export const keepKeys = {
-  "keep within": optional(time.age, "48h", "Keeps all backups younger than this."),
-  "keep last": optional(of.count, "10", "Keeps the last ones."),
-  "keep hourly": optional(of.count, "168", "Keeps the last one of each hour."),
-  "keep daily": optional(of.count, "3650", "The same for days."),
-  "keep weekly": optional(of.count, "52", "The same for weeks."),
-  "keep monthly": optional(of.count, "24", "The same for months."),
-  "keep yearly": optional(of.count, "7", "The same for years."),
-  "keep moments": optional(time.age, "7d", "Keeps every moment of followed streams for this long. Default: 2d."),
+  keep_within: optional(time.age, "48h", "Keep all backups newer than this duration."),
+  keep_last: optional(of.count, "10", "Keep the last n backups."),
+  keep_hourly: optional(of.count, "168", "Keep the last n hourly backups."),
+  keep_daily: optional(of.count, "3650", "Keep the last n daily backups."),
+  keep_weekly: optional(of.count, "52", "Keep the last n weekly backups."),
+  keep_monthly: optional(of.count, "24", "Keep the last n monthly backups."),
+  keep_yearly: optional(of.count, "7", "Keep the last n yearly backups."),
+  keep_point_in_time: formerly(
+    "keep moments",
+    optional(time.age, "7d", "Point-in-time recovery window for continuously backed-up streams. Default: 2d."),
+  ),
 } satisfies Keys;
 
 export const streamRetentionKeys = {
-  retention: optional(section(keepKeys), "", "Replaces the global retention rules for these streams."),
+  retention: optional(section(keepKeys), "", "Retention rules for these streams. They override the global rules."),
 } satisfies Keys;
 
 const targetKeys = {
-  "lose at most": optional(time.short, "2m", "As above, for these streams."),
-  "back within": optional(time.short, "10m", "As above, for these streams."),
-  priority: optional(of.count, "1", "`relight restore` brings streams with a higher one back first."),
+  rpo: formerly("lose at most", optional(time.short, "2m", "RPO for these streams.")),
+  rto: formerly("back within", optional(time.short, "10m", "RTO for these streams.")),
+  priority: optional(of.count, "1", "`relight restore` restores streams with a higher priority first."),
   ...streamRetentionKeys,
 } satisfies Keys;
 
@@ -68,60 +79,60 @@ export const accountKeys = {
   context: optional(
     list(of.context),
     "prod",
-    "The accounts to back up: one or several contexts of the nats CLI, by name or .json file.",
+    "nats CLI context (name or .json file) of the account to back up. Use a list for multiple accounts.",
   ),
-  server: optional(of.text, "nats://127.0.0.1:4222", "In place of contexts: servers, with commas between them."),
-  creds: optional(
-    list(of.path),
-    "app.creds",
-    "For `server`: credentials of a user. Several, if there are several accounts.",
-  ),
-  user: optional(of.text, "backup", "In place of `creds`: the name of a NATS user."),
+  server: optional(of.text, "nats://127.0.0.1:4222", "NATS server URLs (comma-separated), instead of `context`."),
+  creds: optional(list(of.path), "app.creds", "User credentials file for `server`. Use a list for multiple accounts."),
+  user: optional(of.text, "backup", "NATS username, instead of `creds`."),
   password: optional(
-    of.secretText("a text"),
+    of.secretText("a string"),
     "$NATS_PASSWORD",
-    "That user's password. It does not open the repository.",
+    "Password of the NATS user (not the repository password).",
   ),
-  token: optional(of.secretText("a text"), "$NATS_TOKEN", "In place of `creds`: a token."),
-  nkey: optional(of.path, "app.nk", "In place of `creds`: file with the seed of an NKEY."),
-  "tls ca": optional(
-    of.path,
-    "ca.pem",
-    "For `server`: the authorities that sign its certificate; default: the system's.",
-  ),
-  "tls cert": optional(of.path, "client.pem", "For `server`: the client's certificate."),
-  "tls key": optional(of.path, "client-key.pem", "The key of that certificate."),
-  "tls first": optional(of.truth, "true", "For `server`: the TLS handshake comes before the server's greeting."),
-  "js domain": optional(of.text, "hub", "For `server`: the JetStream domain."),
+  token: optional(of.secretText("a string"), "$NATS_TOKEN", "NATS authentication token, instead of `creds`."),
+  nkey: optional(of.path, "app.nk", "NKEY seed file, instead of `creds`."),
+  tls_ca: optional(of.path, "ca.pem", "CA certificate file for `server`. Default: the system trust store."),
+  tls_cert: optional(of.path, "client.pem", "TLS client certificate file for `server`."),
+  tls_key: optional(of.path, "client-key.pem", "Private key file for `tls_cert`."),
+  tls_first: optional(of.truth, "true", "Perform the TLS handshake before `server` sends its INFO message."),
+  js_domain: optional(of.text, "hub", "JetStream domain for `server`."),
 } satisfies Keys;
 
 /** The system account, and the ways from there into all others. */
 export const siteKeys = {
-  "system context": optional(
+  system_context: optional(
     of.context,
     "sys",
-    "A context of the system account. With it the agent also watches the cluster, and sees which accounts it leaves out.",
+    "nats CLI context of the system account. Enables cluster monitoring and detects accounts that are not backed up.",
   ),
-  "system creds": optional(of.path, "sys.creds", "In place of `system context`: credentials for the same servers."),
-  "all accounts": optional(
+  system_creds: optional(
+    of.path,
+    "sys.creds",
+    "System account credentials file for the same servers, instead of `system_context`.",
+  ),
+  all_accounts: optional(
     of.truth,
     "true",
-    "Backs up every account that the system account sees, with its JWT. New accounts are found at the next backup.",
+    "Back up every account visible to the system account, including its JWT. New accounts are discovered at the next backup.",
   ),
-  "signing keys": optional(
+  signing_keys: optional(
     of.path,
     "/etc/relight/keys",
-    "For `all accounts`: a directory with their signing keys, which issue short-lived users.",
+    "Directory of account signing keys, used by `all_accounts` to issue short-lived users.",
   ),
-  "credentials command": optional(
+  credentials_command: optional(
     of.command,
     "/usr/local/bin/nats-creds",
-    "For `all accounts`: a shell command that gets an account, and prints credentials.",
+    "Shell command that prints the credentials for a given account, used by `all_accounts`.",
   ),
 } satisfies Keys;
 
 export const placeKeys = {
-  repository: required(of.place, "/backups/nats", `\`relight init\` makes it: ${addressForms}.`),
+  repository: required(
+    of.place,
+    "/backups/nats",
+    `Repository location: ${addressForms}. Create the repository with \`relight init\`.`,
+  ),
   ...storeKeys(false),
   ...repositoryKeys,
 } satisfies Keys;
@@ -130,50 +141,84 @@ export const siteNameKeys = {
   site: optional(
     of.siteName,
     "prod",
-    "Names these servers in the repository, which may have several sites; default: Relight recognises them.",
+    "Site name of these servers, for a repository shared by multiple sites. Default: detected automatically.",
   ),
 } satisfies Keys;
 
 export const copyPlaceKeys = {
-  repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
+  repository: required(
+    of.place,
+    "s3://backups-dr/nats",
+    "Location of the copy. Create it with `relight init`. It has its own encryption keys.",
+  ),
   ...storeKeys(true),
   ...repositoryKeys,
-  "password file": optional(of.path, "offsite-password", "Default: what opens the repository above."),
+  password_file: optional(
+    of.path,
+    "offsite-password",
+    "File that contains the password of the copy. Default: the main repository's password or identity.",
+  ),
 } satisfies Keys;
 
 /** Which streams are backed up. */
 export const choiceKeys = {
-  streams: optional(
-    list(of.stream),
-    '[ORDERS, "KV_*"]',
-    "Only these streams; default: all. `*` stands for any letters.",
+  include: formerly(
+    "streams",
+    optional(list(of.stream), '[ORDERS, "KV_*"]', "Streams to back up. `*` is a wildcard. Default: all streams."),
   ),
-  exclude: optional(list(of.stream), '["TMP_*"]', "Not these streams."),
-  "expect purges": optional(list(of.stream), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
-  "expect deletions": optional(
+  exclude: optional(list(of.stream), '["TMP_*"]', "Streams to exclude from backups."),
+  expect_purges: optional(list(of.stream), "[JOBS]", "Streams that can be purged without raising an alarm."),
+  expect_deletions: optional(
     list(of.stream),
     '["TENANT_*"]',
-    "Deleting these streams raises no alarm, and their backups expire. A lost disk still raises one.",
+    "Streams that can be deleted without raising an alarm. Their backups then expire. A disk failure still raises an alarm.",
   ),
-  "audit events": optional(
+  audit_events: optional(
     of.truth,
     "false",
-    "Subscribes to the servers' API audit events, to detect purges within seconds. Default: true.",
+    "Subscribe to JetStream API audit events to detect purges within seconds. Default: true.",
   ),
 } satisfies Keys;
 
 /** What the backups promise. */
 export const promiseKeys = {
-  "lose at most": optional(
-    time.short,
-    "15m",
-    "How much may be lost when a server dies now. Backups are made three times as often.",
+  rpo: formerly(
+    "lose at most",
+    optional(
+      time.short,
+      "15m",
+      "Recovery point objective: the maximum acceptable data loss. Backups run three times per RPO interval.",
+    ),
   ),
-  "back within": optional(time.short, "1h", "How long the restore of a stream may take."),
+  rto: formerly(
+    "back within",
+    optional(time.short, "1h", "Recovery time objective: the maximum acceptable time to restore a stream."),
+  ),
   targets: optional(
-    named("ORDERS", section(targetKeys)),
+    named("ORDERS", section(targetKeys), { checkName: of.checkTargetName }),
     "",
-    "Targets and retention for single streams or patterns. The last match counts, separately for `retention`.",
+    "Overrides per stream name or pattern. The last matching entry wins. `retention` is matched separately from the other keys.",
+  ),
+} satisfies Keys;
+
+const webKeys = {
+  users_file: formerly(
+    "sign in",
+    optional(of.path, "users", "File of users who can sign in. Add a user with `relight web user alice >> users`."),
+  ),
+  allow: optional(
+    list(of.change),
+    "[backup, restore, recover]",
+    "Actions that signed-in users can run. Each action implies `backup`. Default: none.",
+  ),
+  tls_cert: formerly(
+    "certificate",
+    optional(of.path, "tls.crt", "TLS certificate file. Access from other hosts requires TLS."),
+  ),
+  tls_key: formerly("certificate key", optional(of.path, "tls.key", "Private key file for `tls_cert`.")),
+  public_url: formerly(
+    "behind proxy",
+    optional(of.link, "https://relight.example.com", "Public URL of the web UI, if a reverse proxy terminates TLS."),
   ),
 } satisfies Keys;
 
@@ -189,79 +234,82 @@ export const keys = {
   shard: optional(
     of.shard,
     "0/4",
-    `This agent is one of several that share the streams; the first is 0. ${Flag.shard} and $RELIGHT_SHARD replace this.`,
+    `Shard of this agent as index/count, starting at 0. Overridden by ${Flag.shard} and $RELIGHT_SHARD.`,
   ),
 
   ...promiseKeys,
 
-  backup: usual(section(whenKeys), "", "When to back up, if not by `lose at most`."),
-  "compare within": optional(
+  backup: usual(section(whenKeys), "", "Backup schedule. Default: derived from `rpo`."),
+  compare_within: optional(
     time.long,
     "7d",
-    "Each backup compares some older messages with the server, so that all are compared in this time.",
+    "Each backup compares a portion of the older messages with the server. All messages are compared within this period.",
   ),
   verify: usual(
     switchable(
       section({
         ...whenKeys,
-        every: optional(time.longOrNever, "24h", "How often; or: never."),
-        read: usual(of.percentage, "1%", "How much of the data is read, too, chosen at random."),
+        every: optional(time.longOrNever, "24h", "Interval between runs, or `never`."),
+        read: usual(of.percentage, "1%", "Percentage of the stored data to read, selected at random."),
       }),
     ),
     "",
-    "Checks that everything is there that a restore needs.",
+    "Checks the integrity of the repository.",
   ),
-  "verify replicas": optional(
+  verify_replicas: optional(
     switchable(
       section({
         ...whenKeys,
-        every: optional(time.longOrNever, "1h", "How often; or: never."),
+        every: optional(time.longOrNever, "1h", "Interval between runs, or `never`."),
         read: usual(
           of.size,
           "1GiB",
-          "How much each run reads, of all replicas together. The next run continues there.",
+          "Amount of data to read per run, across all replicas. The next run resumes from there.",
         ),
-        rate: usual(of.size, "20MiB", "The most that it reads in a second."),
+        rate: usual(of.size, "20MiB", "Maximum read rate per second."),
       }),
     ),
     "",
-    "Reads the replicas of a cluster's streams and compares them, to find damage that no server reports. Off without this key.",
+    "Compares stream replicas to detect corruption that the servers do not report. Disabled by default.",
   ),
   drill: usual(
     switchable(
       section({
         ...whenKeys,
-        every: optional(time.longOrNever, "7d", "How often for each stream; or: never."),
+        every: optional(time.longOrNever, "7d", "Interval between drills of each stream, or `never`."),
         space: optional(
           of.size,
           "10GiB",
-          "Disk space that a drill may use; default: $RELIGHT_DRILL_SPACE, or what is free.",
+          "Maximum disk space for a drill. Default: $RELIGHT_DRILL_SPACE, or the available space.",
         ),
-        "lift max age": optional(
+        lift_max_age: optional(
           of.truth,
           "true",
-          `Drill a restore with ${Flag.liftMaxAge}. Otherwise the drill notes how many messages have expired since the backup.`,
+          `Restore with ${Flag.liftMaxAge}. Otherwise the drill reports how many messages have expired since the backup.`,
         ),
       }),
     ),
     "",
-    "Restores streams into a nats-server of its own on this host, and compares every message. `drill: false` turns it off.",
+    "Restores streams into a temporary nats-server on this host and compares every message. Set `drill: false` to disable drills.",
   ),
   retention: usual(
     switchable(
-      section({
-        ...whenKeys,
-        every: optional(time.longOrNever, "24h", "How often; or: never."),
-        ...keepKeys,
-        "max repack size": usual(
-          of.size,
-          "50GiB",
-          "With retention per stream: how much data one run may rewrite to free space, also in each copy.",
-        ),
-      }),
+      section(
+        {
+          ...whenKeys,
+          every: optional(time.longOrNever, "24h", "Interval between runs, or `never`."),
+          ...keepKeys,
+          max_repack_size: usual(
+            of.size,
+            "50GiB",
+            "Maximum amount of data to repack per run and repository when per-stream retention frees space.",
+          ),
+        },
+        { mainKey: "keep_within" },
+      ),
     ),
     "",
-    "Deletes backups that match no `keep` rule. Default: 48h, 168 hourly and 3650 daily ones. The last backup of a stream always stays.",
+    "Deletes backups that match no `keep_*` rule. Default: keep all backups for 48h, plus 168 hourly and 3650 daily backups. The latest backup of each stream is always kept.",
   ),
   copies: optional(
     named(
@@ -269,64 +317,64 @@ export const keys = {
       section({
         ...copyPlaceKeys,
         ...whenKeys,
-        every: optional(time.long, "24h", "How often."),
+        every: optional(time.long, "24h", "Interval between runs."),
         ...keepKeys,
       }),
-      { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "small letters, digits and hyphens" },
+      { rule: { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "lowercase letters, digits and hyphens" } },
     ),
     "",
-    "Further repositories, by names that you choose. They get copies of the backups. Their `keep` rules replace the global ones, but not those of a stream.",
+    "Off-site copies of the repository, by name. Their `keep_*` rules override the global rules, but not per-stream rules.",
   ),
 
   alarms: usual(
-    section({
-      name: optional(
-        of.text,
-        "prod-eu",
-        "Names this installation in alarms; default: its account, site and repository.",
-      ),
-      link: optional(
-        of.link,
-        "https://relight.example.com",
-        "Alarms link to the web UI here; default: where it listens.",
-      ),
-      slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook."),
-      alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
-      webhook: optional(list(receiver), "https://example.com/relight", "Gets each alarm and its end as JSON."),
-      command: optional(of.placedCommand, "./page-on-call", "Shell command that gets each alarm as JSON on stdin."),
-      subject: optional(
-        of.subject,
-        "relight.alarms",
-        "Gets what `webhook` gets, on this subject of the first user above, or else of the system account.",
-      ),
-    }),
+    section(
+      {
+        name: optional(
+          of.text,
+          "prod-eu",
+          "Name of this installation in notifications. Default: its account, site and repository.",
+        ),
+        link: optional(
+          of.link,
+          "https://relight.example.com",
+          "Web UI URL to link to in notifications. Default: the `listen` address.",
+        ),
+        slack: optional(list(receiver), "$SLACK_WEBHOOK", "Slack incoming webhook URL."),
+        alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Prometheus Alertmanager URL."),
+        webhook: optional(
+          list(receiver),
+          "https://example.com/relight",
+          "URL that receives raised and resolved alarms as JSON.",
+        ),
+        command: optional(
+          of.placedCommand,
+          "./page-on-call",
+          "Shell command that receives each alarm as JSON on stdin.",
+        ),
+        subject: optional(
+          of.subject,
+          "relight.alarms",
+          "NATS subject to publish the `webhook` payload to. Uses the first configured account, or else the system account.",
+        ),
+      },
+      { mainKey: "webhook" },
+    ),
     "",
-    "Who is told when something is wrong, and when it is over. An address with credentials: {url: ..., token: $TOKEN}",
+    "Notification channels for alarms. For a URL that requires credentials, use `{url: ..., token: $TOKEN}`.",
   ),
   heartbeat: optional(
     receiver,
     "https://example.com/ping",
-    "The agent calls this address after each fully successful backup. Have it alert you when the calls stop.",
+    "URL to ping after each fully successful backup. Use it with a monitor that alerts when the pings stop.",
   ),
-  listen: usual(of.address, "127.0.0.1:8420", "Address of the web UI, /metrics, /healthz and /readyz."),
-  page: usual(
-    section({
-      "sign in": optional(of.path, "users", "The people who may see it: relight web user alice >> users"),
-      allow: optional(
-        list(of.change),
-        "[backup, restore, recover]",
-        "What they may do besides looking; default: nothing. Each includes `backup`.",
-      ),
-      certificate: optional(of.path, "tls.crt", "Turns on TLS, which access from other hosts requires."),
-      "certificate key": optional(of.path, "tls.key", "The key of that certificate."),
-      "behind proxy": optional(
-        of.link,
-        "https://relight.example.com",
-        "The web UI's public address, if a proxy provides TLS.",
-      ),
-    }),
-    "",
-    "Who sees the web UI. Default: only this host, and nothing can be changed there.",
+  listen: usual(of.address, "127.0.0.1:8420", "Listen address for the web UI, /metrics, /healthz and /readyz."),
+  web: formerly(
+    "page",
+    usual(
+      section(webKeys, { note: "the web UI is always enabled, at the `listen` address" }),
+      "",
+      "Access to the web UI. Default: read-only, from this host only.",
+    ),
   ),
 } satisfies Keys;
 

@@ -1,5 +1,7 @@
 import { isMap, isScalar, isSeq, Scalar } from "yaml";
+import { parseWrittenDuration } from "../../time/duration.ts";
 import { type ConfigurationText, nameOf, plainly } from "./configuration-text.ts";
+import { aliasPattern, namesOf } from "./key-names.ts";
 import { unknownKey } from "./unknown-key.ts";
 import { expandVariables, showBraces, type Variables } from "./variables.ts";
 
@@ -11,8 +13,10 @@ export interface Kind<Value> {
   readonly keys?: Keys;
   /** The value is a secret, or can hold one. `setup` keeps it out of a ConfigMap. */
   readonly isSecret?: boolean | undefined;
-  /** Undefined where the value is wrong, which the text then knows. */
-  read(node: unknown, text: ConfigurationText): Value | undefined;
+  /** Of a section: describes its map for an error, with an example that preserves the meaning of `written`. */
+  readonly describeMap?: (written: string) => string;
+  /** Returns undefined for an invalid value, and records the error in `text`. Errors start with `keyName`. */
+  read(node: unknown, text: ConfigurationText, keyName?: string): Value | undefined;
 }
 
 /** A key with the kind of its value. */
@@ -23,6 +27,8 @@ export interface Key<Value> {
   /** A value for the example file: the default where there is one. */
   readonly example: string;
   readonly presence: "required" | "optional" | "usual";
+  /** The name up to release 1.2.0, which stays valid. Not needed where only the separator has changed. */
+  readonly formerName?: string;
 }
 
 export type Keys = Readonly<Record<string, Key<unknown>>>;
@@ -41,6 +47,11 @@ export const optional = <Value>(kind: Kind<Value>, example: string, about: strin
 /** Has a default, which is the example. */
 export const usual = <Value>(kind: Kind<Value>, example: string, about: string): Key<Value> =>
   ({ kind, about, example, presence: "usual" }) as Key<Value>;
+
+export const formerly = <Value>(formerName: string, key: Key<Value>): Key<Value> => ({ ...key, formerName });
+
+const labelled = (keyName: string | undefined, message: string): string =>
+  keyName ? `${keyName}: ${message}` : message;
 
 interface ScalarOptions {
   readonly variables?: Variables;
@@ -63,22 +74,23 @@ export function scalar<Value>(
   return {
     schema: schema.type === "string" && !schema.pattern ? schema : { anyOf: [schema, withVariable] },
     isSecret,
-    read(node, text) {
-      const one = text.follow(node);
-      const written = writtenIn(one);
-      if (written === undefined) return text.wrong(one, `this has to be ${wanted}`);
-      if (written.length > longestValue) return text.wrong(one, `this value has more than ${longestValue} characters`);
-      const shown = isUnquoted ? (/^\$\{?[A-Z_\d]+\}?$/.exec(written)?.[0] ?? "this") : `"${written}"`;
-      let [typed, fault] = [written, `${shown} is not ${wanted}`];
+    read(node, text, keyName) {
+      const valueNode = text.follow(node);
+      const reject = (message: string): undefined => text.wrong(valueNode, labelled(keyName, message));
+      const written = writtenIn(valueNode);
+      if (written === undefined) return reject(`expected ${wanted}`);
+      if (written.length > longestValue) return reject(`the value is longer than ${longestValue} characters`);
+      const shown = isUnquoted ? /^\$\{?[A-Z_\d]+\}?$/.exec(written)?.[0] : `"${written}"`;
+      let typed = written;
       try {
         typed = expandVariables(written, variables);
-        const value = typed === "" ? undefined : parse(typed, text, one);
+        const value = typed === "" ? undefined : parse(typed, text, valueNode);
         if (value !== undefined) return value;
       } catch (error) {
         // A variable may hold a secret, so a fault names the variable and not its value.
-        fault = (error as Error).message.replaceAll(`"${typed}"`, () => shown);
+        return reject((error as Error).message.replaceAll(`"${typed}"`, () => shown ?? "the value"));
       }
-      return text.wrong(one, fault);
+      return reject(shown ? `expected ${wanted}, got ${shown}` : `expected ${wanted}`);
     },
   };
 }
@@ -99,10 +111,10 @@ export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
   return {
     schema: { anyOf: [kind.schema, { type: "array", items: kind.schema }] },
     isSecret: kind.isSecret,
-    read(node, text) {
+    read(node, text, keyName) {
       const one = text.follow(node);
       const items: readonly unknown[] = isSeq(one) ? one.items : [one];
-      const values = items.map((item) => kind.read(item, text));
+      const values = items.map((item) => kind.read(item, text, keyName));
       return values.every((value) => value !== undefined) ? (values as readonly Value[]) : undefined;
     },
   };
@@ -112,7 +124,8 @@ export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
 export const secretNames = (keys: Keys): readonly string[] =>
   Object.entries(keys).flatMap(([name, { kind }]) => (kind.isSecret ? [name] : secretNames(kind.keys ?? {})));
 
-const twice = "this key stands here twice";
+const duplicateKey = (first: string, second: string): string =>
+  first === second ? `duplicate key "${first}"` : `"${first}" and "${second}" are the same setting; remove one of them`;
 
 /** What names may consist of. */
 interface NameRule {
@@ -121,8 +134,18 @@ interface NameRule {
   readonly wanted: string;
 }
 
+interface NamedOptions {
+  readonly rule?: NameRule;
+  /** May record a warning for a name. */
+  readonly checkName?: (node: unknown, text: ConfigurationText) => void;
+}
+
 /** Values under names that the user chooses. */
-export function named<Value>(example: string, kind: Kind<Value>, rule?: NameRule): Kind<ReadonlyMap<string, Value>> {
+export function named<Value>(
+  example: string,
+  kind: Kind<Value>,
+  { rule, checkName }: NamedOptions = {},
+): Kind<ReadonlyMap<string, Value>> {
   return {
     keys: { [example]: optional(kind, "", "") },
     isSecret: kind.isSecret,
@@ -131,57 +154,91 @@ export function named<Value>(example: string, kind: Kind<Value>, rule?: NameRule
       ...(rule && { propertyNames: { pattern: rule.pattern } }),
       additionalProperties: kind.schema,
     },
-    read(node, text) {
-      const one = text.follow(node);
-      if (!isMap(one)) return text.wrong(one, "this has to be names with their settings below");
-      const names = new Set<string>();
-      for (const { key } of one.items) {
-        if (names.has(nameOf(key))) text.wrong(key, twice);
-        names.add(nameOf(key));
-        if (rule && !new RegExp(rule.pattern).test(nameOf(key))) text.wrong(key, `this name needs ${rule.wanted} only`);
+    read(node, text, keyName) {
+      const map = text.follow(node);
+      if (!isMap(map)) {
+        const expected = `expected a map of names to settings, for example \`${example || "name"}: ...\``;
+        return text.wrong(map, labelled(keyName, expected));
       }
-      const entries = one.items.map(({ key, value }) => [nameOf(key), kind.read(value, text)] as const);
+      const names = new Set<string>();
+      for (const { key } of map.items) {
+        const name = nameOf(key);
+        if (names.has(name)) text.wrong(key, duplicateKey(name, name));
+        names.add(name);
+        if (rule && !new RegExp(rule.pattern).test(name))
+          text.wrong(key, labelled(keyName, `names can only contain ${rule.wanted}`));
+        checkName?.(key, text);
+      }
+      // A mistyped header line, such as "Authorization:secret", becomes a name.
+      const labelOf = (key: unknown): string | undefined => (kind.isSecret ? keyName : nameOf(key));
+      const entries = map.items.map(({ key, value }) => [nameOf(key), kind.read(value, text, labelOf(key))] as const);
       return new Map(entries.filter((entry): entry is [string, Value & {}] => entry[1] !== undefined));
     },
   };
 }
 
-/**
- * Known keys with their values, in any spelling. A section without any is the same as none. `amongOthers`: it passes
- * over unknown keys.
- */
-export function section<Known extends Keys>(keys: Known, { amongOthers = false } = {}): Kind<Values<Known>> {
+interface SectionOptions<Name> {
+  /** Unknown keys are ignored. */
+  readonly amongOthers?: boolean;
+  /** The key that a bare value is meant for: `keep_within` for `retention: 30d`. Default: the first key. */
+  readonly mainKey?: Name;
+  /** Added to the error for a value that is not a map. */
+  readonly note?: string;
+}
+
+/** Known keys with their values, in any spelling. A section without any is the same as none. */
+export function section<Known extends Keys>(
+  keys: Known,
+  { amongOthers = false, mainKey, note }: SectionOptions<keyof Known & string> = {},
+): Kind<Values<Known>> {
   const all = Object.entries(keys);
-  const bySpelling = new Map(all.map((entry) => [plainly(entry[0]), entry]));
-  const respelled = all.filter(([name]) => name.includes(" "));
+  const bySpelling = new Map(all.flatMap((entry) => namesOf(...entry).map((name) => [plainly(name), entry] as const)));
   const needed = all.filter(([, { presence }]) => presence === "required").map(([name]) => name);
+  const describeMap = (written: string): string =>
+    `a map, for example \`${exampleEntry(keys, mainKey ?? all[0]?.[0] ?? "", written)}\`${note ? ` (${note})` : ""}`;
   return {
     keys,
+    describeMap,
     schema: {
       type: ["object", "null"],
       properties: Object.fromEntries(
         all.map(([name, { kind, about }]) => [name, { description: about, ...kind.schema }]),
       ),
+      // Editors accept these names, but do not offer them.
       patternProperties: Object.fromEntries(
-        respelled.map(([name, { kind }]) => [`^${name.replaceAll(" ", "[-_]")}$`, kind.schema]),
+        all.flatMap(([name, key]) => {
+          const pattern = aliasPattern(name, key);
+          return pattern ? [[pattern, key.kind.schema]] : [];
+        }),
       ),
       ...(needed.length > 0 ? { required: needed } : {}),
       additionalProperties: false,
     },
-    read(node, text) {
-      const one = text.follow(node);
-      const isEmpty = one === null || one === undefined || (isScalar(one) && (one.value === null || one.value === ""));
-      if (!isMap(one) && !isEmpty) return text.wrong(one, `this has to be keys with their values: ${all[0]?.[0]}: ...`);
+    read(node, text, keyName) {
+      const map = text.follow(node);
+      const isEmpty = map === null || map === undefined || (isScalar(map) && (map.value === null || map.value === ""));
+      if (!isMap(map) && !isEmpty)
+        return text.wrong(map, labelled(keyName, `expected ${describeMap(writtenIn(map) ?? "")}`));
       const values: Record<string, unknown> = {};
-      for (const { key, value } of isMap(one) ? one.items : []) {
-        const [name, known] = bySpelling.get(plainly(nameOf(key))) ?? [];
-        if (name !== undefined && name in values) text.wrong(key, twice);
-        else if (name !== undefined) values[name] = known?.kind.read(value, text);
-        else if (!amongOthers) text.wrong(key, unknownKey(nameOf(key), keys));
+      const spellings = new Map<string, string>();
+      for (const { key, value } of isMap(map) ? map.items : []) {
+        const spelling = nameOf(key);
+        const [name, known] = bySpelling.get(plainly(spelling)) ?? [];
+        if (name === undefined) {
+          if (!amongOthers) text.wrong(key, unknownKey(spelling, keys));
+          continue;
+        }
+        const earlierSpelling = spellings.get(name);
+        if (earlierSpelling !== undefined) {
+          text.wrong(key, duplicateKey(earlierSpelling, spelling));
+          continue;
+        }
+        spellings.set(name, spelling);
+        values[name] = known?.kind.read(value, text, spelling);
       }
       for (const [name, { kind, presence, example }] of all) {
         if (name in values) continue;
-        if (presence === "required") text.wrong(one, `"${name}" is missing`);
+        if (presence === "required") text.wrong(map, labelled(keyName, `missing required key "${name}"`));
         values[name] = presence === "usual" ? kind.read(new Scalar(example), text) : undefined;
       }
       return values as Values<Known>;
@@ -189,16 +246,31 @@ export function section<Known extends Keys>(keys: Known, { amongOthers = false }
   };
 }
 
+/** Repeats `written` only if it is a duration or a cron schedule, because anything else may be a secret. */
+function exampleEntry(keys: Keys, mainKey: string, written: string): string {
+  const isCron = /^[\d*][\d*/,-]*(?: [\w*/,-]+){4}$/.test(written);
+  if (isCron && "cron" in keys) return `cron: "${written}"`;
+  const example = keys[mainKey]?.example || "...";
+  const areDurations = [example, written].every((value) => parseWrittenDuration(value) !== undefined);
+  return `${mainKey}: ${areDurations ? written : example}`;
+}
+
 /** A section with an `every`, or in its place `false` for `every: never`, or `true` for the defaults. */
 export function switchable<Value extends { readonly every: number | undefined }>(kind: Kind<Value>): Kind<Value> {
-  const isOn = scalar("false, or keys with their values such as `every: 24h`", { type: "boolean" }, switchOf);
+  const switchKind = scalar("true or false", { type: "boolean" }, (typed, _text, node) => {
+    const isOn = switchOf(typed);
+    if (isOn === undefined) throw new TypeError(`expected true, false or ${kind.describeMap?.(nameOf(node))}`);
+    return isOn;
+  });
   return {
     ...kind,
-    schema: { anyOf: [kind.schema, isOn.schema] },
-    read(node, text) {
-      if (writtenIn(text.follow(node)) === undefined) return kind.read(node, text);
+    schema: { anyOf: [kind.schema, switchKind.schema] },
+    read(node, text, keyName) {
+      if (writtenIn(text.follow(node)) === undefined) return kind.read(node, text, keyName);
       const defaults = kind.read(undefined, text) as Value;
-      return isOn.read(node, text) === false ? { ...defaults, every: Number.POSITIVE_INFINITY } : defaults;
+      return switchKind.read(node, text, keyName) === false
+        ? { ...defaults, every: Number.POSITIVE_INFINITY }
+        : defaults;
     },
   };
 }

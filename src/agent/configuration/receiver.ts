@@ -15,28 +15,28 @@ export interface Receiver {
 /** HTTP takes no other characters. */
 const isHeaderValue = (text: string): boolean => /^[\t\x20-\x7e]+$/.test(text);
 const inHeader = (text: string): string | undefined => (isHeaderValue(text.trim()) ? text.trim() : undefined);
-const headerValue = secretText("one line of ASCII characters", inHeader);
+const headerValue = secretText("a single line of ASCII characters", inHeader);
 
 const secretFile = scalar("a path", path.schema, (typed, file) => {
   const onError = ({ code }: NodeJS.ErrnoException): never => {
     // Not the path, which may be the secret itself under the wrong key.
-    throw new TypeError(`this file cannot be read (${code})`);
+    throw new TypeError(`cannot read the file (${code})`);
   };
   const limits = { kind: "a password, key or certificate", code: "CONFIGURATION_INVALID", onError } as const;
   return readLimitedSync(file.resolvePath(typed), limits).toString().trim();
 });
 
 const withCredentials = section({
-  url: required(webAddress, "", "Where to send."),
-  token: optional(headerValue, "", "A bearer token."),
-  "token file": optional(secretFile, "", "File with a bearer token."),
-  user: optional(secretText("a text"), "", "For basic authentication."),
-  password: optional(secretText("a text"), "", "The password of `user`."),
-  "password file": optional(secretFile, "", "File with the password of `user`."),
+  url: required(webAddress, "", "URL to send requests to."),
+  token: optional(headerValue, "", "Bearer token."),
+  token_file: optional(secretFile, "", "File that contains the bearer token."),
+  user: optional(secretText("a string"), "", "Username for basic authentication."),
+  password: optional(secretText("a string"), "", "Password for basic authentication."),
+  password_file: optional(secretFile, "", "File that contains the password for basic authentication."),
   headers: optional(
-    named("X-Api-Key", headerValue, { pattern: "^[A-Za-z0-9_.-]+$", wanted: "letters, digits and hyphens" }),
+    named("X-Api-Key", headerValue, { rule: { pattern: "^[A-Za-z0-9_.-]+$", wanted: "letters, digits and hyphens" } }),
     "",
-    "Further headers of each request.",
+    "Additional HTTP request headers.",
   ),
 });
 
@@ -44,23 +44,24 @@ const withCredentials = section({
 export const receiver: Kind<Receiver> = {
   schema: { anyOf: [webAddress.schema, { ...withCredentials.schema, type: "object" }] },
   isSecret: true,
-  read(node, text) {
+  read(node, text, keyName) {
     const given: Partial<ReturnType<typeof withCredentials.read>> = isMap(text.follow(node))
-      ? withCredentials.read(node, text)
-      : { url: webAddress.read(node, text) as string };
+      ? withCredentials.read(node, text, keyName)
+      : { url: webAddress.read(node, text, keyName) as string };
     if (given?.url === undefined) return undefined;
     const url = new URL(given.url);
     const user = given.user ?? percentDecoded(url.username);
-    const password = given.password ?? given["password file"] ?? percentDecoded(url.password);
-    const token = given.token ?? given["token file"];
+    const password = given.password ?? given.password_file ?? percentDecoded(url.password);
+    const token = given.token ?? given.token_file;
     const headers = new Map([...(given.headers ?? [])].map(([name, value]) => [name.toLowerCase(), value]));
     const ways = [
       ...(user || password ? [`Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`] : []),
       ...(token === undefined ? [] : [`Bearer ${token}`]),
       ...[headers.get("authorization") ?? []].flat(),
     ];
-    if (ways.length > 1) return text.wrong(node, "give only one of a user, a token and an Authorization header");
-    if (token !== undefined && !isHeaderValue(token)) return text.wrong(node, "the token has to be one line of ASCII");
+    if (ways.length > 1) return text.wrong(node, "specify only one of `user`, `token` and an Authorization header");
+    if (token !== undefined && !isHeaderValue(token))
+      return text.wrong(node, "the token must be a single line of ASCII characters");
     if (ways[0] !== undefined) headers.set("authorization", ways[0]);
     url.username = "";
     url.password = "";

@@ -75,8 +75,11 @@ describe("retention in the configuration", () => {
   });
 
   it("refuses stream rules while retention is off, and minutes that look like months", () => {
-    assert.throws(() => read("retention: false\ntargets: { A: { retention: { keep_last: 1 } } }"), /turned off/);
-    assert.throws(() => read("targets: { A: { retention: { keep_within: 6m } } }"), /write mo for months/);
-    assert.throws(() => read(example.replace("48h, keep_daily: 30", "6m")), /write mo for months/);
+    assert.throws(
+      () => read("retention: false\ntargets: { A: { retention: { keep_last: 1 } } }"),
+      /retention is disabled/,
+    );
+    assert.throws(() => read("targets: { A: { retention: { keep_within: 6m } } }"), /use mo for months/);
+    assert.throws(() => read(example.replace("48h, keep_daily: 30", "6m")), /use mo for months/);
   });
 });

@@ -16,7 +16,7 @@ export interface RetentionValues {
 export const defaultRules = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 } as const satisfies KeepRules;
 
 export const retentionIsOffText =
-  "retention is turned off, but `targets` sets it for some streams; to keep all other backups, write `retention: { keep within: 100y }`";
+  "retention is disabled, but `targets` has per-stream retention rules; to keep all other backups, set `retention: { keep_within: 100y }`";
 
 /** The policy of the agent's own repository. Pure. */
 export function repositoryPolicy({ retention, targets }: RetentionValues): ConfiguredPolicy {
@@ -34,7 +34,7 @@ export function copyPolicy(
   return rules && withStreamRules(withMoments(rules, copy), targets);
 }
 
-/** A stream that sets only `keep moments` has the global rules for its backups. */
+/** A stream that sets only `keep_point_in_time` has the global rules for its backups. */
 function withStreamRules(globalRules: KeepRules, targets: RetentionValues["targets"]): ConfiguredPolicy {
   const perStream = [...(targets ?? [])].flatMap(([match, { retention }]) => {
     if (retention === undefined || isEmpty(retention)) return [];
@@ -46,13 +46,13 @@ function withStreamRules(globalRules: KeepRules, targets: RetentionValues["targe
 /** Undefined if no key selects backups. */
 export function rulesIn(values: KeepValues): KeepRules | undefined {
   const rules = {
-    withinMs: values["keep within"],
-    last: values["keep last"],
-    hourly: values["keep hourly"],
-    daily: values["keep daily"],
-    weekly: values["keep weekly"],
-    monthly: values["keep monthly"],
-    yearly: values["keep yearly"],
+    withinMs: values.keep_within,
+    last: values.keep_last,
+    hourly: values.keep_hourly,
+    daily: values.keep_daily,
+    weekly: values.keep_weekly,
+    monthly: values.keep_monthly,
+    yearly: values.keep_yearly,
   };
   return isEmpty(rules) ? undefined : rules;
 }
@@ -60,4 +60,4 @@ export function rulesIn(values: KeepValues): KeepRules | undefined {
 const isEmpty = (values: object): boolean => Object.values(values).every((value) => value === undefined);
 
 const withMoments = (rules: KeepRules, values: KeepValues): KeepRules =>
-  values["keep moments"] === undefined ? rules : { ...rules, momentsMs: values["keep moments"] };
+  values.keep_point_in_time === undefined ? rules : { ...rules, momentsMs: values.keep_point_in_time };

@@ -8,10 +8,10 @@ import { hasUserInfo } from "../../text/redact-url.ts";
 import { sizeIn } from "../../text/size.ts";
 import { holdsSecret } from "../../text/without-secrets.ts";
 import { parseListenAddress } from "../listen.ts";
-import type { ConfigurationText } from "./configuration-text.ts";
+import { type ConfigurationText, nameOf } from "./configuration-text.ts";
 import { type Kind, scalar, switchOf } from "./kinds.ts";
 
-export const text = scalar("a text", { type: "string" }, (typed) => typed);
+export const text = scalar("a string", { type: "string" }, (typed) => typed);
 
 export const checkedText = (wanted: string, fits: (typed: string) => boolean): Kind<string> =>
   scalar(wanted, { type: "string" }, (typed) => (fits(typed) ? typed : undefined));
@@ -33,41 +33,63 @@ export const placedCommand = scalar(
 
 /** A name or a pattern, with or without its account. */
 export const stream = scalar(
-  "the name of a stream",
+  "a stream name or pattern",
   { type: "string" },
   (typed, file, node) => {
     const name = typed.slice(typed.lastIndexOf("/") + 1);
-    if (/\s/.test(name)) throw new TypeError(`"${typed}" is not one name; write a list as [ORDERS, PAYMENTS]`);
-    if (/[.>]/.test(name)) file.doubt(node, `"${typed}" matches no stream: names have no dots, unlike subjects`);
+    if (/\s/.test(name))
+      throw new TypeError(
+        `stream names cannot contain spaces, got "${typed}"; for multiple streams, use ${asList(typed, node)}`,
+      );
+    const written = nameOf(node);
+    if (/[.>]/.test(name)) file.doubt(node, `"${written}" matches no stream: stream names cannot contain "." or ">"`);
+    // A stream name may contain a comma, so splitting the value could exclude streams that are backed up today.
+    if (typed.includes(","))
+      file.doubt(
+        node,
+        `"${written}" is treated as a single stream name; for multiple streams, use ${asList(typed, node)}`,
+      );
     return typed;
   },
   { variables: "in braces" },
 );
 
+/** The YAML list that the user probably meant. The value of a variable may be a secret, so it is not repeated. */
+function asList(typed: string, node: unknown): string {
+  const names = typed === nameOf(node) ? typed.split(/[\s,]+/).filter(Boolean) : ["ORDERS", "KV_*"];
+  return `a list: [${names.map((name) => JSON.stringify(name)).join(", ")}]`;
+}
+
+export function checkTargetName(node: unknown, file: ConfigurationText): void {
+  const name = nameOf(node);
+  if (name.includes(","))
+    file.doubt(node, `"${name}" is treated as a single stream name; for multiple streams, add one entry each`);
+}
+
 export const path = scalar("a path", { type: "string" }, pathIn);
 
 function pathIn(typed: string, file: ConfigurationText): string {
-  if (holdsSecret(typed)) throw new TypeError("a path was expected, but this is the content of a file");
+  if (holdsSecret(typed)) throw new TypeError("expected a path, got the contents of a file");
   if (!/\p{Cc}/u.test(typed)) return file.resolvePath(typed);
-  throw new TypeError("this path has a control character; a path with backslashes needs single quotes");
+  throw new TypeError("the path contains a control character; put paths with backslashes in single quotes");
 }
 
 /** By name, or by path where it ends in ".json". */
-export const context = scalar("the name of a context", { type: "string" }, (typed, file) =>
+export const context = scalar("a context name", { type: "string" }, (typed, file) =>
   /\.json$/i.test(typed) ? file.resolvePath(typed) : typed,
 );
 
-export const count = scalar("a whole number above 0", { type: "integer", minimum: 1 }, (typed) =>
+export const count = scalar("a positive integer", { type: "integer", minimum: 1 }, (typed) =>
   /^[1-9]\d{0,8}$/.test(typed) ? Number(typed) : undefined,
 );
 
 export const shard = scalar(
-  "a shard such as 0/4; four shards are 0/4, 1/4, 2/4 and 3/4",
+  "a shard such as 0/4 (four shards are numbered 0/4 to 3/4)",
   { type: "string", pattern: "^\\d+/\\d+$" },
   parseShard,
 );
 
-export const siteName = scalar('a name of letters, digits, ".", "_" and "-"', { type: "string" }, (typed) =>
+export const siteName = scalar('a site name (letters, digits, ".", "_" and "-")', { type: "string" }, (typed) =>
   isSiteName(typed) ? typed : undefined,
 );
 
@@ -88,12 +110,12 @@ export const percentage = scalar(
   },
 );
 
-export const cron = scalar("a cron pattern such as 0 3 * * *", { type: "string" }, (typed) => {
+export const cron = scalar("a cron expression such as `0 3 * * *`", { type: "string" }, (typed) => {
   const checked = Cron.validate(typed);
   if (!checked.valid)
-    throw new TypeError(`"${typed}" is not a cron pattern: ${checked.message.replace("CronPattern: ", "")}`);
+    throw new TypeError(`invalid cron expression "${typed}": ${checked.message.replace("CronPattern: ", "")}`);
   if (/^\d{4}-/.test(typed)) return undefined;
-  if (new Cron(typed).nextRun() === null) throw new RangeError(`"${typed}" names a day that never comes`);
+  if (new Cron(typed).nextRun() === null) throw new RangeError(`cron expression "${typed}" never matches any date`);
   return typed;
 });
 
@@ -102,7 +124,7 @@ export const timeZone = scalar("a time zone such as Europe/Berlin", { type: "str
     return new Intl.DateTimeFormat("en", { timeZone: typed }).resolvedOptions().timeZone;
   } catch {
     const nearest = nearestName(typed, Intl.supportedValuesOf("timeZone"));
-    throw new RangeError(`there is no time zone "${typed}"${nearest ? `; did you mean ${nearest}?` : ""}`);
+    throw new RangeError(`unknown time zone "${typed}"${nearest ? `; did you mean ${nearest}?` : ""}`);
   }
 });
 
@@ -114,26 +136,26 @@ const isWebAddress = (address: string): boolean => /^https?:$/.test(URL.parse(ad
 const asWebAddress = (address: string): string | undefined => (isWebAddress(address) ? address : undefined);
 
 /** Of a receiver. Its path is often the secret that lets a caller in. */
-export const webAddress = secretText("an address such as https://example.com/hook", asWebAddress);
+export const webAddress = secretText("a URL such as https://example.com/hook", asWebAddress);
 
 /** Of a store. It is no secret, but errors do not repeat it, because it may hold a password. */
 export const endpoint: Kind<string> = {
-  ...secretText("an endpoint with https:// or http://, such as https://minio.example.com", asWebAddress),
+  ...secretText("an HTTP or HTTPS URL such as https://minio.example.com", asWebAddress),
   isSecret: false,
 };
 
 /** An address that others get to see. */
 export const link = scalar(
-  "an address without a password, such as https://relight.example.com",
+  "a URL without credentials, such as https://relight.example.com",
   { type: "string" },
   (address) => (isWebAddress(address) && !hasUserInfo(address) ? address : undefined),
   { isUnquoted: true },
 );
 
 /** Of a repository. Logs, alarms and reports show it. */
-export const place = scalar("a path", { type: "string" }, (typed, file, node) => {
+export const place = scalar("a path or URL", { type: "string" }, (typed, file, node) => {
   const instead = insteadOfCredentials(typed);
-  if (instead !== undefined) throw new TypeError(`this address holds credentials; ${instead} instead`);
+  if (instead !== undefined) throw new TypeError(`the URL must not contain credentials; ${instead} instead`);
   const resolved = pathIn(typed, file);
   if (!seemsRemote(typed)) return resolved;
   if (!holdsRepository(resolved)) return typed;

@@ -103,7 +103,7 @@ describe("the agent's configuration", () => {
       assert.deepEqual(read(other), read(plain));
     const old = read(plain.replaceAll("\n", "\r"));
     assert.deepEqual({ ...old, warnings: [] }, read(plain));
-    assert.match(old.warnings.join(), /end with CR/);
+    assert.match(old.warnings.join(), /CR line endings/);
   });
 
   it("takes variables in every value, and does not print what they hold", () => {
@@ -139,8 +139,8 @@ describe("the agent's configuration", () => {
     assert.deepEqual(
       describeSettings(settings, new Date("2030-01-01T00:00:00Z")).map(({ what, text }) => `${what}: ${text}`),
       [
-        "targets: lose at most 2 days",
-        'backup: by "0 3 * * *", next at 2030-01-02 03:00:00 and 2030-01-03 03:00:00 (Asia/Tokyo)',
+        "targets: RPO 2 days",
+        'backup: cron "0 3 * * *", next runs at 2030-01-02 03:00:00 and 2030-01-03 03:00:00 (Asia/Tokyo)',
         "verify: never",
         "drill: every 30 days",
         "retention: every day; keeps all backups for 6 minutes and one per day for 30 days",
@@ -154,58 +154,65 @@ describe("the agent's configuration", () => {
     for (const deep of ["[", "{a: ", "- ", "? "]) {
       assert.match(
         faultsOf(`${head}streams:\n  ${deep.repeat(50_000)}`).join(),
-        /^4:\d+: this is nested more than 200 levels deep$/,
+        /^4:\d+: the YAML is nested more than 200 levels deep$/,
       );
     }
   });
 
   const wrong: readonly (readonly [text: string, ...faults: readonly (string | RegExp)[]])[] = [
-    ["", /^1:1: .*"repository" is missing/],
-    ["repository: /b\n", /^1:1: no account is named/],
-    [`${head}loose-at-most: 5m\n`, '3:1: there is no key "loose-at-most"; did you mean "lose at most"?'],
-    [`${head}lose at most: 5m\nlose_at_most: 1h\n`, "4:1: this key stands here twice"],
-    [`${head}targets: {A: {}, A: {}}`, "3:18: this key stands here twice"],
-    [`${head}lose at most: 15M\n`, '3:15: "15M" means 450 days; write 15min for minutes, or 15mo for months'],
-    [`${head}back within: 2M\n`, /^3:14: "2M" means 60 days/],
-    [`${head}drill: {every: 30M}\n`, /^3:16: "30M" means 900 days/],
-    [`${head}verify: {every: 5ms}\n`, /^3:17: "5ms" is less than a second/],
-    [`${head}retention: {keep_within: 6m}\n`, /^3:26: keeping backups for 6 minutes leaves hardly more than the last/],
-    [`${head}retention: 30d\n`, /^3:12: "30d" is not false, or keys/],
-    [`${head}backup: {cron: 0 0 30 2 *}\n`, /^3:16: .* never comes/],
-    [`${head}exclude: A, B\n`, /^3:10: "A, B" is not one name/],
-    [`${head}streams: []\n`, /^3:10: this list is empty/],
-    [`${head}password: secret\n`, /^3:11: `password` is that of a NATS `user`/],
-    [`${head}token: t\ncreds: a.creds\n`, "3:8: give either `creds` or `token`"],
-    [`${head}tls: {ca: ca.pem}\n`, /^3:1: .* there are these: tls ca, tls cert/],
-    [`${head}backup:\n\u00a0\u00a0every: 5m\n`, /^4:1: this is a no-break space/],
-    [`${head}streams:\u00a0ORDERS\n`, /^3:9: this is a no-break space/],
-    [`${head}identity: key.txt\u200b\n`, /^3:18: this is an invisible character/],
-    [`${head}exclude: [“TMP_*”]\n`, /^3:11: quotes have to be straight/],
-    [`${head}backup:\n\tevery: 5m\n`, /^4:1: this line is indented with a tab/],
-    [`${head}identity: "C:\\backups\\new"\n`, /^3:11: .* needs single quotes/],
-    ["{\\rtf1\\ansi server: x}", /^1:1: this file is rich text/],
-    [`${head}retension:\n`, '3:1: there is no key "retension"; did you mean "retention"?'],
+    ["", /^1:1: missing required key "repository"/],
+    ["repository: /b\n", /^1:1: no NATS connection is configured/],
+    [`${head}loose-at-most: 5m\n`, '3:1: unknown key "loose-at-most"; did you mean "rpo"?'],
+    [`${head}lose at most: 5m\nlose_at_most: 1h\n`, /^4:1: "lose at most" and "lose_at_most" are the same setting/],
+    [`${head}targets: {A: {}, A: {}}`, '3:18: duplicate key "A"'],
+    [`${head}lose at most: 15M\n`, /^3:15: lose at most: "15M" means 450 days; .*15min.*15mo/],
+    [`${head}back within: 2M\n`, /^3:14: back within: "2M" means 60 days/],
+    [`${head}drill: {every: 30M}\n`, /^3:16: every: "30M" means 900 days/],
+    [`${head}verify: {every: 5ms}\n`, /^3:17: every: "5ms" is shorter than one second/],
+    [`${head}retention: {keep_within: 6m}\n`, /^3:26: a retention period of 6 minutes keeps little more/],
+    [`${head}retention: 30d\n`, /^3:12: retention: expected true, false or a map/],
+    [`${head}backup: {cron: 0 0 30 2 *}\n`, /^3:16: .* never matches/],
+    [`${head}exclude: A, B\n`, /^3:10: exclude: .*use a list: \["A", "B"\]/],
+    [`${head}streams: []\n`, /^3:10: `include` is an empty list/],
+    [`${head}password: secret\n`, /^3:11: `password` is the NATS password/],
+    [`${head}token: t\ncreds: a.creds\n`, "3:8: `creds` and `token` are mutually exclusive"],
+    [`${head}tls: {ca: ca.pem}\n`, /^3:1: .* similar keys: tls_ca, tls_cert/],
+    [`${head}backup:\n\u00a0\u00a0every: 5m\n`, /^4:1: unexpected Unicode space/],
+    [`${head}streams:\u00a0ORDERS\n`, /^3:9: unexpected Unicode space/],
+    [`${head}identity: key.txt\u200b\n`, /^3:18: unexpected invisible character/],
+    [`${head}exclude: [“TMP_*”]\n`, /^3:11: unexpected typographic quote/],
+    [`${head}backup:\n\tevery: 5m\n`, /^4:1: tabs are not allowed/],
+    [`${head}identity: "C:\\backups\\new"\n`, /^3:11: .* in single quotes/],
+    ["{\\rtf1\\ansi server: x}", /^1:1: the file is in rich text/],
+    [`${head}retension:\n`, '3:1: unknown key "retension"; did you mean "retention"?'],
     [
       `${head}cron: 1 2 3 4 5\n`,
-      '3:1: "cron" belongs below "backup", "verify", "verify replicas", "drill" or "retention"',
+      '3:1: unknown key "cron"; move it under "backup", "verify", "verify_replicas", "drill" or "retention"',
     ],
-    [`${head}backup:\n  every: 5\n  evry: 1m`, '4:10: "5" needs a unit: s, m, h or d', /^5:3: .*did you mean "every"/],
+    [
+      `${head}backup:\n  every: 5\n  evry: 1m`,
+      '4:10: every: missing unit in duration "5"; add s, m, h or d',
+      /^5:3: .*did you mean "every"/,
+    ],
     [
       `${head}backup:\n  cron: 61 * * * *\n`,
-      /^4:9: "61 \* \* \* \*" is not a cron pattern: Invalid value for minute: 61/,
+      /^4:9: cron: invalid cron expression "61 \* \* \* \*": Invalid value for minute: 61/,
     ],
     [`${head}verify:\n  cron: "@daily"\n  time zone: Europe/Berlinn\n`, /^5:14: .*did you mean Europe\/Berlin\?/],
-    [`${head}backup:\n  every: 1h\nlose at most: 5m\n`, /^4:3: these backups are too rare/],
-    [`${head}backup:\n  every: 2h\nlose at most: 5s\n`, /^4:3: these backups are too rare/],
-    [`${head}lose at most: 4s\n`, /cannot be less than 5s/],
-    [`${head}listen: example:80\n`, /^3:9: .*is not an address such as/],
-    [`${head}page:\n  allow: [restore, delete]\n`, '4:20: "delete" is not backup, restore or recover'],
-    [`${head}copies: {Off Site: {repository: /c}}\n`, "3:10: this name needs small letters, digits and hyphens only"],
-    [`${head}copies:\n  offsite: {every: 1h}\n`, '4:12: "repository" is missing'],
-    [`${head}exclude: *_TMP\n`, /^3:10: a text that begins with \* needs quotes/],
-    [`${head}repository: /c\n`, "3:1: this key stands here twice"],
-    [`${head}heartbeat: $NOT_SET_ANYWHERE\n`, "3:12: the variable NOT_SET_ANYWHERE is not set"],
-    ["context: none-of-this-name\nrepository: /b\n", /^1:10: there is no context "none-of-this-name"/],
+    [`${head}backup:\n  every: 1h\nlose at most: 5m\n`, /^4:3: the backup schedule is too infrequent/],
+    [`${head}backup:\n  every: 2h\nlose at most: 5s\n`, /^4:3: the backup schedule is too infrequent/],
+    [`${head}lose at most: 4s\n`, /3:15: `rpo` must be at least 5s/],
+    [`${head}listen: example:80\n`, /^3:9: listen: .*address/],
+    [`${head}page:\n  allow: [restore, delete]\n`, '4:20: allow: expected backup, restore or recover, got "delete"'],
+    [
+      `${head}copies: {Off Site: {repository: /c}}\n`,
+      "3:10: copies: names can only contain lowercase letters, digits and hyphens",
+    ],
+    [`${head}copies:\n  offsite: {every: 1h}\n`, '4:12: offsite: missing required key "repository"'],
+    [`${head}exclude: *_TMP\n`, /^3:10: values that start with \* must be quoted/],
+    [`${head}repository: /c\n`, '3:1: duplicate key "repository"'],
+    [`${head}heartbeat: $NOT_SET_ANYWHERE\n`, "3:12: heartbeat: environment variable NOT_SET_ANYWHERE is not set"],
+    ["context: none-of-this-name\nrepository: /b\n", /^1:10: .*"none-of-this-name"/],
   ];
   for (const [text, ...faults] of wrong) {
     it(`names line and column of what is wrong in ${JSON.stringify(text.replace(head, ""))}`, () => {

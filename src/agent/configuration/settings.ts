@@ -7,8 +7,9 @@ import { systemClock } from "../../system/clock.ts";
 import { ambiguousUnit, dayMs, durationWords, hourMs } from "../../time/duration.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
-import { type Configuration, configurationKind, type When } from "./keys.ts";
-import { copyPolicy, repositoryPolicy, retentionIsOffText } from "./retention.ts";
+import { namesOf } from "./key-names.ts";
+import { type Configuration, configurationKind, keys, type When } from "./keys.ts";
+import { copyPolicy, repositoryPolicy, retentionIsOffText, rulesIn } from "./retention.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
 /** What the agent does: the configuration with all defaults. */
@@ -55,7 +56,7 @@ export interface PageSettings {
   readonly certificate: string | undefined;
   readonly certificateKey: string | undefined;
   readonly behindProxy: string | undefined;
-  readonly allow: Configuration["page"]["allow"];
+  readonly allow: Configuration["web"]["allow"];
 }
 
 /** As the command line names them. */
@@ -94,8 +95,26 @@ function settingsIn(text: ConfigurationText): AgentSettings {
   text.throwFaults();
   const settings = settingsOf(configuration as Configuration, text);
   checkSense(settings, text);
+  checkRetentionInterval((configuration as Configuration).retention, text);
   text.throwFaults();
   return { ...settings, warnings: text.warnings };
+}
+
+/** The value of a renamed top-level key, under either name. */
+const findValue = (text: ConfigurationText, name: "include" | "rpo"): unknown =>
+  namesOf(name, keys[name])
+    .map((spelling) => text.nodeAt([spelling]))
+    .find(Boolean);
+
+/** `retention: { every: 30d }` looks like a retention period, but keeps the default of ten years. */
+function checkRetentionInterval(retention: Configuration["retention"], text: ConfigurationText): void {
+  const { every = 0 } = retention;
+  const looksLikePeriod = Number.isFinite(every) && every >= 7 * dayMs;
+  if (!looksLikePeriod || rulesIn(retention)) return;
+  text.doubt(
+    ["retention", "every"],
+    "`every` sets how often retention runs, so daily backups are still kept for 10 years; to set the retention period, use `keep_within`",
+  );
 }
 
 /** Finds values that are possible one by one, but not together. */
@@ -103,7 +122,8 @@ function checkSense(
   { targets, backup, retention, copies }: Omit<AgentSettings, "warnings">,
   text: ConfigurationText,
 ): void {
-  if (targets.streams?.length === 0) text.wrong(["streams"], "this list is empty, so nothing would be backed up");
+  if (targets.streams?.length === 0)
+    text.wrong(findValue(text, "include"), "`include` is an empty list, so no stream would be backed up");
   if (hasStreamRules(retention.policy) && twice(retention.when) === null) text.wrong(["retention"], retentionIsOffText);
   const { perStream = [] } = retention.policy;
   const policies: readonly { at: readonly string[]; policy: ConfiguredPolicy | undefined; when: Schedule }[] = [
@@ -112,12 +132,12 @@ function checkSense(
     ...perStream.map(({ match, ...policy }) => ({ at: ["targets", match, "retention"], policy, when: retention.when })),
   ];
   for (const { at, policy: { withinMs, perStream: _perStream, ...counts } = {}, when } of policies) {
-    const node = text.nodeAt([...at, "keep within"]);
+    const node = text.nodeAt([...at, "keep_within"]);
     const isOnlyRule = node !== undefined && Object.values(counts).every((count) => count === undefined);
     if (!isOnlyRule || withinMs === undefined || twice(when) === null || withinMs >= (twice(backup) ?? 0)) continue;
-    const keeps = `keeping backups for ${durationWords(withinMs)} leaves hardly more than the last one`;
+    const keeps = `a retention period of ${durationWords(withinMs)} keeps little more than the latest backup`;
     if (ambiguousUnit(nameOf(node))?.unit !== "m") text.doubt(node, keeps);
-    else text.wrong(node, `${keeps}; write mo for months, or min if you mean minutes`);
+    else text.wrong(node, `${keeps}; use mo for months or min for minutes`);
   }
 }
 
@@ -142,20 +162,20 @@ export const exceptionsOf = ({ targets }: Pick<Configuration, "targets">): Targe
     .filter(([, target]) => !setsOnlyRetention(target))
     .map(([match, target]) => ({
       match,
-      loseAtMostMs: target["lose at most"] ?? null,
-      backWithinMs: target["back within"] ?? null,
+      loseAtMostMs: target.rpo ?? null,
+      backWithinMs: target.rto ?? null,
       ...(target.priority === undefined ? {} : { priority: target.priority }),
     }));
 
 function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
-  const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
+  const { backup, verify, drill, retention, alarms, heartbeat, listen, web } = given;
   const exceptions = exceptionsOf(given);
   const stated = scheduleOf(backup, ["backup"], text);
   const gap = stated && gapOf(stated);
-  const loseAtMostMs = given["lose at most"] ?? (gap === undefined ? usualLossMs : 2 * gap);
+  const loseAtMostMs = given.rpo ?? (gap === undefined ? usualLossMs : 2 * gap);
   const strictest = strictestLossMs({ loseAtMostMs, exceptions });
   if (strictest < leastLossMs) {
-    text.wrong(["lose at most"], "following stores changes every second, and `lose at most` cannot be less than 5s");
+    text.wrong(findValue(text, "rpo"), "`rpo` must be at least 5s");
   }
   const losses = [loseAtMostMs, ...exceptions.flatMap((one) => one.loseAtMostMs ?? [])];
   const everyMs = Math.min(
@@ -164,16 +184,16 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   if (gap !== undefined && losses.some((ms) => gap > (ms < followedBelowMs ? whileFollowedMs.most : ms))) {
     text.wrong(
       ["backup"],
-      "these backups are too rare for `lose at most`; remove `backup`, and the agent picks a schedule",
+      "the backup schedule is too infrequent to meet `rpo`; remove `backup` to derive the schedule from `rpo`",
     );
   }
   const verified = scheduleOf(verify, ["verify"], text) ?? { everyMs: dayMs };
-  const replicas = replicasOf(given["verify replicas"], text);
+  const replicas = replicasOf(given.verify_replicas, text);
   const drilled = scheduleOf(drill, ["drill"], text) ?? { everyMs: 7 * dayMs };
   const retained = {
     when: scheduleOf(retention, ["retention"], text) ?? { everyMs: dayMs },
     policy: repositoryPolicy(given),
-    maxRewriteBytes: retention["max repack size"],
+    maxRewriteBytes: retention.max_repack_size,
   };
   const copies = [...(given.copies ?? [])].map(([name, copy]): CopySettings => {
     return {
@@ -191,14 +211,14 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     repository: repositoryOf(given),
     siteName: given.site,
     targets: {
-      streams: given.streams ?? null,
+      streams: given.include ?? null,
       exclude: given.exclude ?? [],
-      expectPurges: given["expect purges"] ?? [],
-      expectDeletions: given["expect deletions"],
+      expectPurges: given.expect_purges ?? [],
+      expectDeletions: given.expect_deletions,
       loseAtMostMs,
-      backWithinMs: given["back within"] ?? null,
+      backWithinMs: given.rto ?? null,
       exceptions,
-      compareWithinMs: given["compare within"],
+      compareWithinMs: given.compare_within,
       verifiedWithinMs: twice(verified),
       verifiesReplicas: replicas && true,
       provenWithinMs: twice(drilled),
@@ -207,12 +227,12 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
         return { name, place: repository.repository, withinMs: twice(when) };
       }),
     },
-    auditEvents: given["audit events"] ?? true,
+    auditEvents: given.audit_events ?? true,
     backup: stated ?? { everyMs },
     verify: { when: verified, share: verify.read },
     replicas,
     drill: drilled,
-    drillLiftsMaxAge: drill["lift max age"] ?? false,
+    drillLiftsMaxAge: drill.lift_max_age ?? false,
     drillBytes: drill.space,
     retention: retained,
     copies,
@@ -220,22 +240,22 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     heartbeat,
     listen,
     page: {
-      signIn: page["sign in"],
-      certificate: page.certificate,
-      certificateKey: page["certificate key"],
-      behindProxy: page["behind proxy"],
-      allow: page.allow,
+      signIn: web.users_file,
+      certificate: web.tls_cert,
+      certificateKey: web.tls_key,
+      behindProxy: web.public_url,
+      allow: web.allow,
     },
   };
 }
 
-function replicasOf(given: Configuration["verify replicas"], text: ConfigurationText): ReplicaSettings | undefined {
+function replicasOf(given: Configuration["verify_replicas"], text: ConfigurationText): ReplicaSettings | undefined {
   if (given === undefined || given.every === Number.POSITIVE_INFINITY) return undefined;
-  const when = scheduleOf(given, ["verify replicas"], text) ?? { everyMs: hourMs };
+  const when = scheduleOf(given, ["verify_replicas"], text) ?? { everyMs: hourMs };
   return { when, bytes: given.read, bytesPerSecond: given.rate };
 }
 
-type RepositoryKeys = Pick<Configuration, "repository" | "password file" | "password command" | "identity">;
+type RepositoryKeys = Pick<Configuration, "repository" | "password_file" | "password_command" | "identity">;
 
 export const repositoryOf = (given: RepositoryKeys): RepositorySettings => ({ ...placeOf(given), ...unlockOf(given) });
 
@@ -247,12 +267,12 @@ export const copyRepositoryOf = (copy: RepositoryKeys, main: RepositoryKeys): Re
 
 const placeOf = (given: RepositoryKeys): RepositorySettings => ({
   repository: given.repository,
-  ...storeSettingsOf(({ words }) => Reflect.get(given, words.join(" "))),
+  ...storeSettingsOf(({ words }) => Reflect.get(given, words.join("_"))),
 });
 
 const unlockOf = (given: RepositoryKeys): Omit<RepositorySettings, "repository"> => ({
-  ...(given["password file"] ? { passwordFile: given["password file"] } : {}),
-  ...(given["password command"] ? { passwordCommand: given["password command"] } : {}),
+  ...(given.password_file ? { passwordFile: given.password_file } : {}),
+  ...(given.password_command ? { passwordCommand: given.password_command } : {}),
   ...(given.identity ? { identity: given.identity } : {}),
 });
 
@@ -264,9 +284,10 @@ function twice(schedule: Schedule): number | null {
 
 /** Returns undefined if the file sets none of these keys. */
 function scheduleOf(when: When, at: readonly string[], text: ConfigurationText): Schedule | undefined {
-  const { every, cron, "time zone": timeZone } = when;
-  if (every !== undefined && cron !== undefined) text.wrong([...at, "cron"], "give either `every` or `cron`");
-  if (timeZone !== undefined && cron === undefined) text.wrong([...at, "time zone"], "`time zone` is only for `cron`");
+  const { every, cron, timezone: timeZone } = when;
+  if (every !== undefined && cron !== undefined)
+    text.wrong([...at, "cron"], "`every` and `cron` are mutually exclusive");
+  if (timeZone !== undefined && cron === undefined) text.wrong([...at, "timezone"], "`timezone` requires `cron`");
   if (cron !== undefined) return { cron, timeZone };
   return every === undefined ? undefined : { everyMs: every };
 }

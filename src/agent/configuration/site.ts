@@ -22,7 +22,7 @@ export interface SiteSettings {
 }
 
 export interface Connections {
-  /** The users that the file names. With `all accounts` there may be none. */
+  /** The users that the file names. With `all_accounts` there may be none. */
   readonly accounts: readonly AccountSettings[];
   /** Undefined without a user of the system account. */
   readonly site: SiteSettings | undefined;
@@ -32,21 +32,22 @@ type Given = Values<typeof accountKeys> & Values<typeof siteKeys>;
 
 /** Notes what is wrong in `text`. */
 export function connectionsOf(given: Given, text: ConfigurationText): Connections {
-  const { "system context": systemContext, "system creds": systemCreds, "all accounts": allAccounts = false } = given;
-  const signingKeys = given["signing keys"];
+  const { system_context: systemContext, system_creds: systemCreds, all_accounts: allAccounts = false } = given;
+  const signingKeys = given.signing_keys;
   // Like all paths in the file, "./get-creds" must not depend on where the agent or a pasted command runs.
-  const credentialsCommand = given["credentials command"]?.replace(
+  const credentialsCommand = given.credentials_command?.replace(
     /^\.\.?\/[\w./-]+(?=\s|$)/,
     (program) => shellCommand`${text.resolvePath(program)}`,
   );
   const hasSystem = systemContext !== undefined || systemCreds !== undefined;
-  if (systemContext && systemCreds) text.wrong(["system creds"], "give either `system context` or `system creds`");
+  if (systemContext && systemCreds)
+    text.wrong(["system_creds"], "`system_context` and `system_creds` are mutually exclusive");
   if (allAccounts && !hasSystem)
-    text.wrong(["all accounts"], "`all accounts` needs `system creds` or `system context`");
-  for (const key of allAccounts ? [] : (["signing keys", "credentials command"] as const)) {
-    if (given[key] !== undefined) text.wrong([key], `\`${key}\` needs \`all accounts: true\``);
+    text.wrong(["all_accounts"], "`all_accounts` requires `system_creds` or `system_context`");
+  for (const key of allAccounts ? [] : (["signing_keys", "credentials_command"] as const)) {
+    if (given[key] !== undefined) text.wrong([key], `\`${key}\` requires \`all_accounts: true\``);
   }
-  if (systemContext !== undefined) checkConnection({ context: systemContext }, "system context", text);
+  if (systemContext !== undefined) checkConnection({ context: systemContext }, "system_context", text);
   const named = accountsOf(given, text, { mayLack: allAccounts && systemContext !== undefined });
   const connection = named[0]?.connection;
   // Beside another way in, a server without credentials stands for no account.

@@ -1,26 +1,69 @@
-import { nearestName } from "../../text/nearest-name.ts";
 import { plainly } from "./configuration-text.ts";
+import { namesOf } from "./key-names.ts";
 
 /** The keys of a section, each with those below it. */
-type KeyTree = Readonly<Record<string, { readonly kind: { readonly keys?: KeyTree } }>>;
+type KeyTree = Readonly<Record<string, { readonly kind: { readonly keys?: KeyTree }; readonly formerName?: string }>>;
 
-/** What to say of a key that a section does not have. */
+/** Names from other tools, each with the key that has the same meaning here. */
+const synonyms: readonly (readonly [pattern: RegExp, key: string])[] = [
+  [/^(?:alerts?|alerting|notifications?|notify)$/, "alarms"],
+  [/^(?:ui|webui)$/, "web"],
+  [/^repo$/, "repository"],
+  [/^passwordcmd$/, "password_command"],
+  [/^users$/, "users_file"],
+  [/^(?:keepfor|keep(?:hour|day|week|month|year)s|maxage|ttl)$/, "keep_within"],
+];
+
+const schedule = /^(?:schedule|interval)$/;
+
+/**
+ * The error for a key that a section does not have. A suggestion must not change the meaning, and similar names often
+ * mean something else: `include` and `exclude`, `rpo` and `rto`, `no_verify` and `verify`. So this suggests a key only
+ * for a known synonym, or for a single typo that has one possible correction.
+ */
 export function unknownKey(name: string, keys: KeyTree): string {
   // What follows the colon may be a password.
-  if (name.includes(":")) return `the colon after "${name.split(":")[0]}" needs a space after it`;
-  const longer = Object.keys(keys).filter((one) => one.startsWith(`${name.toLowerCase()} `));
-  if (longer.length > 1) return `there is no key "${name}", but there are these: ${longer.join(", ")}`;
-  const nearest = nearestName(name, Object.keys(keys));
-  if (nearest !== undefined) return `there is no key "${name}"; did you mean "${nearest}"?`;
-  const below = Object.keys(keys).filter((one) =>
-    Object.keys(keys[one]?.kind.keys ?? {})
-      .map(plainly)
-      .includes(plainly(name)),
-  );
-  if (below.length > 0)
-    return `"${name}" belongs below ${below
-      .map((one) => `"${one}"`)
-      .join(", ")
-      .replace(/, (?="[^"]*"$)/, " or ")}`;
-  return `there is no key "${name}"; these are possible here: ${Object.keys(keys).join(", ")}`;
+  if (name.includes(":")) return `missing space after "${name.split(":")[0]}:"`;
+  return `unknown key "${name}"; ${advice(plainly(name), keys)}`;
+}
+
+function advice(plainName: string, keys: KeyTree): string {
+  if (schedule.test(plainName) && "every" in keys) return 'set the schedule with "every" or "cron"';
+  if (schedule.test(plainName) && "backup" in keys)
+    return 'set the backup schedule with "every" or "cron" under "backup"';
+
+  const synonym = synonyms.find(([pattern]) => pattern.test(plainName))?.[1];
+  if (synonym !== undefined) {
+    if (synonym in keys) return `did you mean "${synonym}"?`;
+    const [parent] = findParents(keys, plainly(synonym));
+    if (parent !== undefined) return `did you mean "${synonym}" under "${parent}"?`;
+  }
+
+  const parents = findParents(keys, plainName).map((parent) => `"${parent}"`);
+  if (parents.length > 0) return `move it under ${parents.join(", ").replace(/, (?!.*, )/, " or ")}`;
+
+  const withPrefix = Object.keys(keys).filter((key) => key.startsWith(`${plainName}_`));
+  if (withPrefix.length > 1) return `similar keys: ${withPrefix.join(", ")}`;
+
+  const corrections = findKeys(keys, (known) => differByOneTypo(known, plainName));
+  if (corrections.length === 1) return `did you mean "${corrections[0]}"?`;
+  return `valid keys: ${Object.keys(keys).join(", ")}`;
+}
+
+/** The documented names of the keys that match under any of their names. */
+const findKeys = (keys: KeyTree, matches: (plainName: string) => boolean): readonly string[] =>
+  Object.entries(keys).flatMap(([name, key]) => (namesOf(name, key).map(plainly).some(matches) ? [name] : []));
+
+const findParents = (keys: KeyTree, plainName: string): readonly string[] =>
+  Object.entries(keys)
+    .filter(([, { kind }]) => findKeys(kind.keys ?? {}, (known) => known === plainName).length > 0)
+    .map(([parent]) => parent);
+
+/** One letter is inserted, deleted or replaced, or two adjacent letters are swapped. */
+function differByOneTypo(first: string, second: string): boolean {
+  let common = 0;
+  while (common < first.length && first[common] === second[common]) common++;
+  const [a, b] = [first.slice(common), second.slice(common)];
+  const isSwap = a[0] === b[1] && a[1] === b[0] && a.slice(2) === b.slice(2);
+  return isSwap || a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1);
 }

@@ -25,12 +25,13 @@ export function expandVariables(written: string, variables: Variables): string {
   if (escaped) return `$${whole}`;
   if (whole !== undefined && (whole in process.env || !/[a-z]/.test(whole))) return variable(whole);
   // It may be a password, so it is not quoted.
-  if (whole !== undefined) throw new TypeError("this names no variable that is set; write $$ for a dollar sign here");
+  if (whole !== undefined)
+    throw new TypeError("the value refers to an unset environment variable; use $$ for a literal dollar sign");
   return written.replace(/\$\$\{|\$\{(?:(\w+)(?::-([^{}]*))?\})?/g, (found, name?: string, otherwise?: string) => {
     if (found === "$${") return "${";
     if (name !== undefined) return variable(name, otherwise);
     // biome-ignore lint/suspicious/noTemplateCurlyInString: the file's own syntax
-    throw new TypeError("a variable is written as ${NAME} or ${NAME:-default}; write $${ for these characters");
+    throw new TypeError("invalid variable reference; use ${NAME} or ${NAME:-default}, or $${ for a literal ${");
   });
 }
 
@@ -39,5 +40,5 @@ function variable(name: string, otherwise?: string): string {
   const value = process.env[name]?.replace(/\r?\n$/, "");
   if (value) return value;
   if (otherwise !== undefined) return otherwise;
-  throw new TypeError(`the variable ${name} is ${value === undefined ? "not set" : "empty"}`);
+  throw new TypeError(`environment variable ${name} is ${value === undefined ? "not set" : "empty"}`);
 }

@@ -19,6 +19,7 @@ import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
+import { warnOnce } from "../output/print-text.ts";
 import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import { systemFlags } from "./connection-options.ts";
@@ -198,14 +199,16 @@ export const placeOf = (address: string): string =>
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges and deletions that it expects. */
 function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {
+  const otherWarnings = new Set(file.warnings);
   const choice = readChoice(file);
-  const { streams, exclude, "audit events": auditEvents } = choice;
+  for (const warning of file.warnings) if (!otherWarnings.has(warning)) warnOnce(warning);
+  const { include: streams, exclude, audit_events: auditEvents } = choice;
   const add = (option: string, names: readonly string[] | undefined): void => {
     if (names && hasOption(command, option))
       command.setOptionValue(option, [...(command.getOptionValue(option) ?? []), ...names]);
   };
-  add("expectPurges", choice["expect purges"]);
-  add("expectDeletions", choice["expect deletions"]);
+  add("expectPurges", choice.expect_purges);
+  add("expectDeletions", choice.expect_deletions);
   if (auditEvents === false && hasOption(command, "auditEvents")) command.setOptionValue("auditEvents", false);
   if (command.args.length > 0) return;
   add("exclude", exclude);

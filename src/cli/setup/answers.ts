@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { stringify } from "yaml";
+import { schemaComment } from "../../agent/configuration/schema-comment.ts";
 import { type AgentSettings, readSettings } from "../../agent/configuration/settings.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -7,6 +8,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { namesKey } from "../../repository/not-encrypted.ts";
 import { isStoreUrl, storeOptions } from "../../repository/store/store-kinds.ts";
 import { requirePath } from "../../system/files/require-path.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
@@ -51,14 +53,14 @@ export const contextKey = (context: string | false | undefined): string | undefi
   context ? (/\.json$/i.test(context) ? absolute(context) : context) : undefined;
 
 export const moreKeys = (wishes: Wishes): Keys => ({
-  "system context": contextKey(wishes.systemContext),
-  "system creds": absolute(wishes.systemCreds),
-  "all accounts": wishes.allAccounts,
-  "signing keys": absolute(wishes.signingKeys),
+  system_context: contextKey(wishes.systemContext),
+  system_creds: absolute(wishes.systemCreds),
+  all_accounts: wishes.allAccounts,
+  signing_keys: absolute(wishes.signingKeys),
   exclude: wishes.exclude?.length ? wishes.exclude : undefined,
   listen: wishes.listen,
   heartbeat: wishes.heartbeat,
-  "lose at most": wishes.rpo,
+  rpo: wishes.rpo,
 });
 
 /** The agent runs commands in other directories than the one that a person is in. */
@@ -93,11 +95,11 @@ export function serverKeys(flags: ConnectionFlags, { accountContext = [] }: Wish
     ...(password ? { user, password, token } : { token: user ?? token }),
     creds: absolute(flags.creds),
     nkey: absolute(flags.nkey),
-    "tls ca": absolute(flags.tlsca),
-    "tls cert": absolute(flags.tlscert),
-    "tls key": absolute(flags.tlskey),
-    "tls first": flags.tlsfirst,
-    "js domain": flags.jsDomain,
+    tls_ca: absolute(flags.tlsca),
+    tls_cert: absolute(flags.tlscert),
+    tls_key: absolute(flags.tlskey),
+    tls_first: flags.tlsfirst,
+    js_domain: flags.jsDomain,
   };
 }
 
@@ -105,7 +107,7 @@ export function serverKeys(flags: ConnectionFlags, { accountContext = [] }: Wish
 export function storeKeys(place: string, flags: RepositoryFlags): Keys {
   const own = storeOptions.filter(({ key, words }) => key && !key.onlyForCopies && place.startsWith(`${words[0]}:`));
   const settings = own.map(({ name, words, variables = [] }) => {
-    return [words.join(" "), flags[name] ?? variables.map((variable) => process.env[variable]).findLast(Boolean)];
+    return [words.join("_"), flags[name] ?? variables.map((variable) => process.env[variable]).findLast(Boolean)];
   });
   return { repository: isStoreUrl(place) ? place : absolute(place), ...Object.fromEntries(settings) };
 }
@@ -114,11 +116,22 @@ export function storeKeys(place: string, flags: RepositoryFlags): Keys {
 export function placeKeys(place: string, flags: RepositoryFlags): Keys {
   return {
     ...storeKeys(place, flags),
-    "password file": absolute(flags.passwordFile),
-    "password command": placed(flags.passwordCommand),
+    password_file: absolute(flags.passwordFile),
+    password_command: placed(flags.passwordCommand),
     identity: flags.identity?.flatMap((path) => absolute(path) ?? []),
     site: typeof flags.site === "string" ? flags.site : undefined,
   };
+}
+
+/**
+ * Treats RELIGHT_PASSWORD_FILE and RELIGHT_PASSWORD_COMMAND like their flags. The new configuration file then refers
+ * to the same source, and setup does not copy the password to disk.
+ */
+export function withPasswordVariables(flags: RepositoryFlags, environment: NodeJS.ProcessEnv): RepositoryFlags {
+  if (namesKey(flags)) return flags;
+  const { RELIGHT_PASSWORD_FILE: passwordFile, RELIGHT_PASSWORD_COMMAND: passwordCommand } = environment;
+  if (passwordFile) return { ...flags, passwordFile };
+  return passwordCommand ? { ...flags, passwordCommand } : flags;
 }
 
 export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
@@ -134,14 +147,15 @@ export function fileText({ server, place, alarms, more, copy, webUser, retention
     ...server,
     ...place,
     ...more,
-    "lose at most": more?.["lose at most"] ?? "15m",
+    rpo: more?.rpo ?? "15m",
     retention,
-    "verify replicas": isCluster ? { every: "1h", read: "1GiB" } : undefined,
+    verify_replicas: isCluster ? { every: "1h", read: "1GiB" } : undefined,
     copies: copy && { offsite: copy },
     alarms: hasAny(alarms) ? alarms : undefined,
-    page: webUser ? { "sign in": "users", allow: ["restore"] } : undefined,
+    web: webUser ? { users_file: "users", allow: ["restore"] } : undefined,
   };
-  return `# Made by relight setup. "relight agent example" explains all keys.\n${stringify(keys, literal, { lineWidth: 0 })}`;
+  const header = "# Generated by relight setup. For all available keys, run: relight agent example\n";
+  return schemaComment() + header + stringify(keys, literal, { lineWidth: 0 });
 }
 
 /** Reads the answers as the agent will, so that what is tried is what is written. Throws USAGE. */

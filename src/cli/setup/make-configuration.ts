@@ -90,7 +90,7 @@ export async function makeConfiguration(
   }
   if (dryRun) return settingsOf(given, file);
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
-  const answers = { ...given, place: password === undefined ? place : { ...place, "password file": passwordFile } };
+  const answers = { ...given, place: password === undefined ? place : { ...place, password_file: passwordFile } };
   const { repository, copies } = settingsOf(answers, file);
   for (const empty of [...(isEmpty ? [{ repository }] : []), ...(isCopyEmpty ? copies : [])])
     await Repository.init(await storeOf(empty.repository), await sameHolder(repository));

@@ -79,7 +79,7 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
     [some ?? []].flat().every((one) => [all].flat().some((other) => isDeepStrictEqual(one, other)));
   const isPlace = (given: string | undefined, { repository: known }: { readonly repository: string }): boolean =>
     !given || placeOf(given) === placeOf(known);
-  const { "system context": context, "system creds": creds, "signing keys": keys } = moreKeys(wishes);
+  const { system_context: context, system_creds: creds, signing_keys: keys } = moreKeys(wishes);
   const { site, copies } = settings;
   const users = join(dirname(file), "users");
   return {
@@ -91,7 +91,7 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
         [settings, ...copies].map((one) => one.repository[name]),
       ),
     ),
-    "password command": isAmong(placeKeys(".", repository)["password command"], settings.repository.passwordCommand),
+    "password command": isAmong(placeKeys(".", repository).password_command, settings.repository.passwordCommand),
     "address of the web UI": !wishes.listen || isDeepStrictEqual(wanted.listen, settings.listen),
     "password file": isAmong(absolute(repository.passwordFile), settings.repository.passwordFile),
     "receiver of alarms": Object.entries(wanted.alarms).every(([key, one]) =>

@@ -2,7 +2,7 @@ import { defaultRules } from "../../agent/configuration/retention.ts";
 import { RelightError } from "../../errors.ts";
 import { dayMs, hourMs, parseWrittenDuration } from "../../time/duration.ts";
 
-export type RetentionKeys = Readonly<Record<"keep within" | "keep hourly" | "keep daily", string | number>>;
+export type RetentionKeys = Readonly<Record<"keep_within" | "keep_hourly" | "keep_daily", string | number>>;
 
 /** The default rules, shortened or extended to a duration in whole days. Throws USAGE. Pure. */
 export function retentionKeys(duration: string): RetentionKeys {
@@ -15,8 +15,8 @@ export function retentionKeys(duration: string): RetentionKeys {
   }
   const days = Math.ceil(durationMs / dayMs);
   return {
-    "keep within": `${Math.min(defaultRules.withinMs / hourMs, days * 24)}h`,
-    "keep hourly": Math.min(defaultRules.hourly, days * 24),
-    "keep daily": days,
+    keep_within: `${Math.min(defaultRules.withinMs / hourMs, days * 24)}h`,
+    keep_hourly: Math.min(defaultRules.hourly, days * 24),
+    keep_daily: days,
   };
 }

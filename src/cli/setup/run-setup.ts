@@ -10,8 +10,10 @@ import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
 import { shortHash } from "../../system/process-mark.ts";
+import { warnOnce } from "../output/print-text.ts";
 import type { FinishedSetup } from "../output/setup-report.ts";
 import type { CommandContext } from "../perform-command.ts";
+import { withPasswordVariables } from "./answers.ts";
 import { expiries, firstRun } from "./first-run.ts";
 import { makeConfiguration, type SetupRequest } from "./make-configuration.ts";
 import { Questions } from "./questions.ts";
@@ -41,7 +43,11 @@ export async function runSetup(
   const isNew = !existsSync(file);
   if (isNew) refuseAtStart(request, asks);
   const questions = asks ? new Questions(context.signal) : undefined;
-  const settings = await (isNew ? makeConfiguration(context, request, questions) : loadSettings(file));
+  const repository = withPasswordVariables(request.repository, process.env);
+  const settings = await (isNew
+    ? makeConfiguration(context, { ...request, repository }, questions)
+    : loadSettings(file));
+  for (const warning of settings.warnings) warnOnce(warning);
   if (!isNew) refuseOtherAnswers(request, settings);
   if (request.dryRun) {
     // Only a first setup fails for an expiry rule.

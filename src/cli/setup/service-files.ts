@@ -147,19 +147,13 @@ export function pathsText(places: readonly string[]): string | undefined {
   return outside.length > 0 ? `[Service]\n${lines.join("")}` : undefined;
 }
 
-const fileKeys = [
-  "context",
-  "creds",
-  "nkey",
-  "tls ca",
-  "tls cert",
-  "tls key",
-  "password file",
-  "identity",
-  "system context",
-  "system creds",
-  "sign in",
-];
+/** Keys whose values are files. The last three are former names, which a file from an earlier release may use. */
+const fileKeys = new Set(
+  [
+    ...["context", "creds", "nkey", "tls_ca", "tls_cert", "tls_key", "password_file", "identity"],
+    ...["system_context", "system_creds", "users_file", "sign in", "certificate", "certificate key"],
+  ].map(plainly),
+);
 
 /** The chart's values for an agent's file. Files and secrets move into two Secrets, because a ConfigMap is not secret. */
 export function valuesText(configuration: string, directory = "."): string {
@@ -173,18 +167,18 @@ export function valuesText(configuration: string, directory = "."): string {
     return count === 1 ? name : `${name}-${count}`;
   };
   const inPod = (key: unknown, value: unknown): unknown => {
-    const name = String(key).replace(" ", "-");
+    const name = String(key).replace(/[ _]/g, "-");
     if (secrets.has(plainly(String(key))) || (name === "server" && String(value).includes("@"))) {
       variables.push(`SECRET_${unusedName(name).toUpperCase().replace(/\W/g, "_")}`);
       return `$${variables.at(-1)}`;
     }
     // The chart sets its own.
     if (key === "listen") return undefined;
-    if (key === "signing keys") {
+    if (plainly(String(key)) === plainly("signing_keys")) {
       more.push(`  ${shellCommand`kubectl create secret generic relight-keys --from-file ${String(value)}`}`);
       return undefined;
     }
-    if (!fileKeys.includes(String(key))) return value;
+    if (!fileKeys.has(plainly(String(key)))) return value;
     const entries = [value].flat().map((given) => {
       const numbered = unusedName(name);
       const [entry, path] = name.endsWith("context")
@@ -198,7 +192,7 @@ export function valuesText(configuration: string, directory = "."): string {
   const text = stringify(parse(configuration, inPod), { lineWidth: 0 });
   const notes = [
     "Values for the chart in deploy/helm/relight. Name your image, and a server that pods can reach.",
-    ...(/^ *(?:password )?command:/m.test(text)
+    ...(/^ *(?:password[ _])?command:/m.test(text)
       ? ["The commands below are this host's. Replace them, unless the image has their programs."]
       : []),
     `Put these into a file "environment": ${["the variables of your store", ...variables].join(", ")}. Then:`,
