@@ -30,7 +30,7 @@ describe("a hint", () => {
     assert.equal(withWhereabouts(hintOf(error), whereabouts), "Run relight snapshots -r repo --server a now.");
     assert.equal(
       withWhereabouts(hintOf(new RelightError("SNAPSHOT_NOT_FOUND", "no")), whereabouts),
-      "List them with: relight snapshots -r repo --server a",
+      "List the snapshots: relight snapshots -r repo --server a",
     );
   });
 

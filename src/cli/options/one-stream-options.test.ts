@@ -13,7 +13,7 @@ it("a restore that gets the agent's file as --config names --agent-config, befor
     for (const command of ["restore latest", "restore latest --all-accounts", "undo ORDERS", "stream restore one"]) {
       const { code, stderr } = await runRelight(home, [...command.split(" "), ...flags]);
       assert.equal(code, 2, stderr);
-      assert.ok(stderr.includes(`--agent-config ${file} in place of --config`), stderr);
+      assert.ok(stderr.includes(`--agent-config ${file} instead of --config`), stderr);
     }
     assert.equal(summaryOf(await runRelight(home, ["restore", "latest", ...flags, "--json"])).exit_code, 2);
 

@@ -18,7 +18,7 @@ it("a wrong password gets another try, and --password is explained once", (conte
     context.mock.getter(process, "stdin", () => terminal);
     context.mock.method(process.stderr, "write", (text: string) => {
       said += text;
-      if (text.startsWith("Password")) setImmediate(() => terminal.write(answers.shift() ?? "\n"));
+      if (text.startsWith("Enter")) setImmediate(() => terminal.write(answers.shift() ?? "\n"));
       return true;
     });
     const command = new Command().option("--password <text>");
@@ -26,5 +26,5 @@ it("a wrong password gets another try, and --password is explained once", (conte
     command.parse(["--password", "right"], { from: "user" });
     delete process.env.RELIGHT_PASSWORD;
     await openRepository({ repository: directory });
-    assert.match(said, /^--password is .* NATS user.*\nPassword.*\n.*does not open.*Try again\.\nPassword.*\n$/);
+    assert.match(said, /^--password is .* NATS user.*\nEnter.*\n.*Try again\.\nEnter.*\n$/);
   }));

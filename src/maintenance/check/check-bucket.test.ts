@@ -43,15 +43,15 @@ describe("the check of a bucket's rules", () => {
     );
 
     server.amazon.isVersioned = true;
-    assert.equal(await found(""), "keeps old versions, and no lifecycle rule removes them");
+    assert.equal(await found(""), "versioning is enabled, and no lifecycle rule removes noncurrent versions");
     const old = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>";
     assert.equal(await found(rule("", old)), "ok");
 
     server.amazon.denied.add("s3:GetLifecycleConfiguration");
-    assert.match(await found(""), /cannot be seen, because that takes s3:GetLifecycleConfiguration/);
+    assert.match(await found(""), /cannot read the lifecycle rules because .*s3:GetLifecycleConfiguration/);
     assert.match(await found(rule("", expiry)), /^BUCKET_EXPIRES/);
     server.fault = ({ query }) => (query.has("lifecycle") ? s3Error(501, "NotImplemented") : undefined);
-    assert.match(await found(""), /cannot be seen, because the server does not show them/);
+    assert.match(await found(""), /cannot read the lifecycle rules because the server/);
   });
 
   it("knows Wasabi's bills and Google's rules", () => {
