@@ -28,16 +28,16 @@ function announce({ stream, before, command }: PendingRestore): void {
   // Where a directory cannot be written, the note may be nowhere else.
   if (before === null || !(process.stderr.isTTY || before.snapshot)) return;
   // A progress bar may be on the line. The command stays on one line, so that it can be copied.
-  const text = `${stream} is deleted now. If this restore is killed, get it back with:\n  ${command}\n`;
+  const text = `Deleting stream ${stream}. If this restore is interrupted, recover the stream with:\n  ${command}\n`;
   process.stderr.write(`${process.stderr.isTTY ? "\r\x1b[K" : ""}${terminalText(text)}`);
 }
 
 function foundText({ restore, files, state, running }: FoundNote): string {
   const { stream, since, before, command, note } = restore;
   if (restore.merge)
-    return `relight: an undo or merge of "${stream}" began at ${since} and did not end\n   hint: finish it: ${command}\n`;
-  const how = running ? "was killed or failed, or still runs elsewhere" : "was killed or failed";
-  const what = `relight: "${stream}" is ${state}: a restore that ${before ? "replaced" : "made"} it ${how} (begun ${since})\n`;
-  const hint = before ? `bring back the earlier stream, ${countText(before.messages, "message")}` : "restore it again";
-  return `${what}   hint: ${hint}: ${command}\n         if the stream is right as it is, remove ${note ?? files.join(" ")}\n`;
+    return `relight: an undo or merge of "${stream}" started at ${since} and did not finish\n   hint: Resume the operation: ${command}\n`;
+  const how = running ? "was interrupted, failed or is still running elsewhere" : "was interrupted or failed";
+  const what = `relight: stream "${stream}" is ${state === "missing" ? "missing" : "incomplete"}: a restore started at ${since} ${how}\n`;
+  const hint = before ? `Recover the original stream (${countText(before.messages, "message")})` : "Rerun the restore";
+  return `${what}   hint: ${hint}: ${command}\n         To keep the stream as it is, delete ${note ?? files.join(" ")}\n`;
 }

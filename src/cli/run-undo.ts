@@ -196,7 +196,7 @@ async function beforeAccident(
   const accident = found.find(({ kind, backup }) => kind !== "unfinished" && backup < to.toISOString());
   return (
     accident && {
-      why: `${accidentText(accident)}. That was before your time, so name an earlier one`,
+      why: `${accidentText(accident)}. This happened before the specified time. Use an earlier time`,
       to: accident.backup,
     }
   );
@@ -214,16 +214,16 @@ function replayHint(stream: string, result: StreamRestoreResult | undefined, to:
   const { config, expected } = result.plan;
   if (removesAcknowledged(config)) {
     return (
-      "This undo covers only the jobs that were queued at that time.\n" +
-      "After a bad deploy, choose a time before the deploy. Jobs that arrived and were\n" +
-      "acknowledged during it may be in no backup. To be able to replay every job, use\n" +
-      'limits retention with max_age: see "Keep every job" in docs/work-queues.md.\n'
+      "This undo restores only the messages that were queued at the specified time.\n" +
+      "After a bad deploy, specify a time before the deploy. Messages published and\n" +
+      "acknowledged during the deploy may not be backed up. To replay every message,\n" +
+      'use limits retention with max_age. See "Keep every job" in docs/work-queues.md.\n'
     );
   }
   const [consumer] = expected.consumers;
   if (consumer === undefined || result.status !== "skipped") return undefined;
   const command = suggested`relight undo ${stream} --consumer ${consumer} --at ${to.toISOString()}`;
-  return hintWith`To have a consumer get the messages since that time again, name it:\n  ${command}\n`;
+  return hintWith`To redeliver all messages since the specified time, specify a consumer:\n  ${command}\n`;
 }
 
 /** What the undo of a consumer leaves to do. */
@@ -231,10 +231,10 @@ function afterMove(plan: RestorePlan | undefined, to: Date | undefined): NextTry
   const { moves: [move] = [], isAlone } = plan?.merge?.moved ?? {};
   if (!isAlone) return undefined;
   if (move?.gone && move.backup) {
-    return { why: "If that backup has the messages that the stream lacks, this brings them back", to: move.backup };
+    return { why: "To restore the missing messages, if the backup contains them", to: move.backup };
   }
   if (plan?.action !== "skip" || to) return undefined;
-  return { why: `To deliver again what it has acknowledged since some time, add ${Flag.at} with that time` };
+  return { why: `To redeliver acknowledged messages, pass ${Flag.at} with the time to replay from` };
 }
 
 /** Nothing tells an accident from the other writes of a bucket, and a wrong time would take good values back. */
@@ -242,19 +242,23 @@ function askForTime({ kind }: KeysPlan): NextTry {
   const words = `${entryWord(kind)}s`;
   return {
     why:
-      `To undo ${words} that were overwritten or deleted, add ${Flag.at} with a time before that. ` +
-      `All ${words} then go back to that time, or those that ${Flag.key} selects`,
+      `To revert overwritten or deleted ${words}, pass ${Flag.at} with a time before the change. ` +
+      `All ${words} will be reverted unless you select some with ${Flag.key}`,
   };
 }
 
 function noRoom(stream: string, limits: readonly string[], to: Date | undefined): RelightError {
   const afterRollup = limits.includes("max_msgs_per_subject")
-    ? ` If a rollup has removed them, restore the backup with ${Flag.as}.`
+    ? ` If a rollup removed the messages, restore the backup under a different name with ${Flag.as}.`
     : "";
-  return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
-    context: { stream },
-    hint: limits.every((limit) => limit === "max_age")
-      ? hintWith`Remove its max_age: ${suggested`relight undo ${stream} --at ${to?.toISOString()} --lift-max-age`}`
-      : `Raise ${nameList(limits)} with "nats stream edit", and run this again.${afterRollup}`,
-  });
+  return new RelightError(
+    "RESTORE_REFUSED",
+    `cannot restore the lost messages of "${stream}" without exceeding its limits`,
+    {
+      context: { stream },
+      hint: limits.every((limit) => limit === "max_age")
+        ? hintWith`Remove the stream's max_age limit: ${suggested`relight undo ${stream} --at ${to?.toISOString()} --lift-max-age`}`
+        : `Raise ${nameList(limits)} with "nats stream edit", then retry.${afterRollup}`,
+    },
+  );
 }

@@ -217,5 +217,5 @@ async function seenUntil(repository: Repository, record: StreamRecord): Promise<
 function clockWarning(record: StreamRecord): string {
   const ms = aheadMsOf(record);
   const how = `${spanText(Math.abs(ms))} ${ms > 0 ? "behind" : "ahead of"}`;
-  return `the server's clock was ${how} the store's at the backup of ${timeText(record.takenAt)}; the time is taken as the server's`;
+  return `the server's clock was ${how} the storage clock during the backup of ${timeText(record.takenAt)}; the specified time is interpreted as server time`;
 }

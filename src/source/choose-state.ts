@@ -96,11 +96,11 @@ async function warnOfMerges(
 }
 
 const mergedText = (at: string): string =>
-  `this backup is from before the undo or merge of ${timeText(at)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
+  `this backup predates the undo or merge of ${timeText(at)} and may not contain the messages that it kept or restored; use ${Flag.ifExists} merge to include them`;
 
 /** It names the time, because "latest" no longer leads to those messages after the next backup. */
 const savedText = ({ takenAt }: StreamEntry): string =>
-  `an unfinished undo or merge has saved messages that this backup may lack; a restore of this stream with ${Flag.at} ${takenAt} ${Flag.ifExists} merge adds them`;
+  `an unfinished undo or merge saved messages that may be missing from this backup; to add them, restore the stream with ${Flag.at} ${takenAt} ${Flag.ifExists} merge`;
 
 /** "latest" includes what a follower has stored since the last snapshot. */
 async function statesOfSnapshot(repository: Repository, moment: Moment): Promise<MomentStates> {
@@ -123,7 +123,7 @@ function withExpiryWarning(state: StreamState): StreamState {
     next && next.takenAt !== entry.takenAt
       ? `backups of ${entry.takenAt} and ${next.takenAt}`
       : `backup of ${entry.takenAt}`;
-  return { ...state, warnings: [`backups closer to that time have expired; using the ${used}`, ...warnings] };
+  return { ...state, warnings: [`backups closer to the specified time have expired; using the ${used}`, ...warnings] };
 }
 
 /**

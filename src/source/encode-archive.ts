@@ -72,7 +72,7 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
 }
 
 export const changedMeanwhile = ({ location }: BackupSource): RelightError =>
-  new RelightError("ARCHIVE_DAMAGED", `${location} had other messages when it was read again`);
+  new RelightError("ARCHIVE_DAMAGED", `the messages in ${location} changed between reads`);
 
 const pieceBytes = 512 * 1024;
 /** A smaller rest is copied, so that a small archive takes no piece with it. */

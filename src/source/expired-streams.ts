@@ -26,7 +26,7 @@ export type BackupCommand = (backup: { readonly snapshot: string; readonly strea
 
 export const listCommand: BackupCommand = ({ snapshot, stream }) => suggested`relight ls ${snapshot} ${stream}`;
 
-export const noBackupLeftHint: Hint = hintWith`Look for an off-site copy with a longer retention. List the remaining streams with: ${suggested`relight show latest`}`;
+export const noBackupLeftHint: Hint = hintWith`Check for an off-site copy with longer retention. List the remaining streams with: ${suggested`relight show latest`}`;
 
 /** BACKUP_EXPIRED, with the nearest backups of the first stream in its hint. Throws the store's errors. */
 export async function backupExpiredError(
@@ -68,7 +68,7 @@ async function nearestBackupsHint(
     const { takenAt } = backup.entry;
     return hintWith`\n         ${label} (${timeText(takenAt)}): ${command({ snapshot: backup.holder, stream: keyOf(stream) })}`;
   });
-  if (lines.length > 0) return hintWith`Use a backup that ${keyOf(stream)} still has.${lines}`;
+  if (lines.length > 0) return hintWith`Use another backup of ${keyOf(stream)}.${lines}`;
   return noBackupLeftHint;
 }
 

@@ -102,7 +102,8 @@ function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): St
 function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | undefined {
   if (seen.from > at.getTime()) return undefined;
   const [from, to] = [seen.from, seen.to].map((ms) => new Date(ms).toISOString()) as [string, string];
-  if (end) return [`between ${from} and ${to}, ${end.reason}: this moment is put together as if that came after it`];
+  if (end)
+    return [`${end.reason} between ${from} and ${to}; this is assumed to have happened after the specified time`];
   return seen.to - seen.from > gapMs ? [gapWarning(from, to)] : undefined;
 }
 
@@ -125,4 +126,4 @@ function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly
 }
 
 const gapWarning = (from: string, to: string): string =>
-  `it was not followed between ${from} and ${to}: this moment is put together from the states at those times`;
+  `continuous backup has a gap from ${from} to ${to}; the specified point in time is reconstructed from the backups on either side`;

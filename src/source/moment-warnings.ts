@@ -21,39 +21,45 @@ export function momentWarnings(state: StreamState, reader: StreamReader): readon
 
 function requeuedWarnings({ requeued, unread }: StreamReader): readonly string[] {
   const groups = [
-    [requeued, "will be queued again"],
-    [unread, "passed the queue between two polls"],
+    [requeued, "will be requeued"],
+    [unread, "entered and left the queue between two polls"],
   ] as const;
   return groups
     .filter(([sequences]) => sequences.count > 0)
-    .map(([sequences, what]) => `${named(sequences, what)}: the backup may lack the results of the last seconds`);
+    .map(
+      ([sequences, what]) =>
+        `${named(sequences, what)}: processing results from the last few seconds may not be backed up`,
+    );
 }
 
 function logWarnings({ warnings = [] }: StreamState, { record, requeued }: StreamReader): readonly string[] {
   const { followed, live, state, takenAt } = record;
   if (followed?.missed.count) {
     const missed = named(followed.missed, "may be missing");
-    return [...warnings, `up to ${missed}: they were gone before they were read; older values may be included`];
+    return [...warnings, `up to ${missed} (removed before being backed up); older values may be included`];
   }
   const counted = live.difference(requeued).countUpTo(state.last_seq);
   if (!followed || counted <= state.messages) return warnings;
   const extra = countText(counted - state.messages, "message");
-  return [...warnings, `it includes ${extra} that had been deleted by ${takenAt}: the server did not list which`];
+  return [
+    ...warnings,
+    `includes ${extra} already deleted by ${takenAt}, because the server did not report the deleted sequence numbers`,
+  ];
 }
 
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
-  differences.map(({ text }) => `this backup differs from what the server had, as a later backup found; ${text}`);
+  differences.map(({ text }) => `a later backup found that this backup does not match the server; ${text}`);
 
 function timeWarnings(state: StreamState, { between, record, requeued }: StreamReader): readonly string[] {
   const { entry, next, until, seenUntil } = state;
   if (until === undefined) return [];
   if (seenUntil !== undefined) {
-    return [`the ${firstBackup(record, until)} is from ${seenUntil}: messages that were deleted before it are missing`];
+    return [`the ${firstBackup(record, until)} is from ${seenUntil}; messages deleted before then are missing`];
   }
   if (between === undefined) {
-    const which = next ? "the next backup does not continue that of" : "the last backup is from";
+    const which = next ? "the stream history has a break after the backup of" : "the last backup is from";
     return [
-      `${which} ${entry.takenAt}: messages that came after it are missing, and those that were deleted after it are included`,
+      `${which} ${entry.takenAt}; messages published after that backup are missing, and messages deleted after it are included`,
     ];
   }
   const { missed } = between;
@@ -61,14 +67,14 @@ function timeWarnings(state: StreamState, { between, record, requeued }: StreamR
   const warnings: string[] = [];
   if (missed.count > 0) {
     warnings.push(
-      `up to ${named(missed, "may be missing")}: they came after the backup of ${entry.takenAt}, and were deleted ` +
-        "before the next one; older messages or values that they had replaced may be included",
+      `up to ${named(missed, "may be missing")}: published after the backup of ${entry.takenAt} and deleted ` +
+        "before the next backup. Older messages or values that they replaced may be included",
     );
   }
   if (removed.count > 0) {
     warnings.push(
-      `up to ${named(removed, "may have been gone at that time")}: they were purged, deleted or replaced between the ` +
-        `backups of ${entry.takenAt} and ${next?.takenAt}, and no backup shows when; they are included`,
+      `up to ${named(removed, "may be included despite being removed before the specified time")}: purged, deleted or replaced ` +
+        `between the backups of ${entry.takenAt} and ${next?.takenAt}`,
     );
   }
   return warnings;
@@ -76,9 +82,10 @@ function timeWarnings(state: StreamState, { between, record, requeued }: StreamR
 
 /** What makes a backup the first that can show a moment. */
 function firstBackup({ before: [earlier], created }: StreamReader["record"], until: Date): string {
-  if (earlier?.restoredAt && earlier.restoredAt <= until.toISOString()) return "first backup since its restore";
+  if (earlier?.restoredAt && earlier.restoredAt <= until.toISOString())
+    return "first backup after the stream was restored";
   const isNew = earlier !== undefined && Date.parse(created) > Date.parse(earlier.takenAt);
-  return isNew ? "first backup since it was created again" : "oldest backup";
+  return isNew ? "first backup after the stream was recreated" : "oldest backup";
 }
 
 /** The same for a restore, which also brings back the stream's settings and consumers. Pure. */
@@ -86,7 +93,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined && state.start === undefined) {
-    const lost = `the stream had lost messages before this backup; ${Flag.ifExists} merge brings them back too, and the backup before that is ${Flag.at} ${beforeLoss}`;
+    const lost = `the stream lost messages before this backup. Use ${Flag.ifExists} merge to restore them too, or select the last backup before the loss with ${Flag.at} ${beforeLoss}`;
     return [...momentWarnings(state, reader), lost];
   }
   const { record, between } = reader;
@@ -94,7 +101,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   return [
     ...momentWarnings(state, reader),
     ...(changed.length > 0
-      ? [`these settings are those of ${entry.takenAt}, and had changed by the next backup: ${changed.join(", ")}`]
+      ? [`using settings from ${entry.takenAt} that had changed by the next backup: ${changed.join(", ")}`]
       : []),
     ...consumersOfMoment(state, reader).map(({ text }) => text),
   ];

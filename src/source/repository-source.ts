@@ -191,15 +191,11 @@ export class RepositorySource implements BackupSource {
   #lose(lost: LostMessages): void {
     const { stream, first, last, error } = lost;
     if (!this.#onLost) {
-      throw new RelightError(
-        error.code,
-        `messages ${first} to ${last} of "${stream}" cannot be read: ${error.message}`,
-        {
-          context: { ...error.context, stream, first, last },
-          cause: error,
-          hint: hintWith`A restore with ${Flag.salvage} gets all messages that can be read; an undo cannot. See which snapshots are affected with: ${suggested`relight verify --read-data`}`,
-        },
-      );
+      throw new RelightError(error.code, `cannot read messages ${first} to ${last} of "${stream}": ${error.message}`, {
+        context: { ...error.context, stream, first, last },
+        cause: error,
+        hint: hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). List the affected snapshots with: ${suggested`relight verify --read-data`}`,
+      });
     }
     this.#unreadable = this.#unreadable.union(SequenceRanges.from(lost.messages > 0 ? [[first, last]] : []));
     if (this.#lost.includes(first)) return;
@@ -235,7 +231,7 @@ const rolledBack = (consumers: readonly StoredConsumer[]): readonly ConsumerOutc
 function redeliveryNotes(consumer: StoredConsumer): string[] {
   if (consumer.carriedState === undefined) return rolledBackNotes([consumer]);
   const repeated = countText(consumer.num_ack_pending + countUnrecordedAcks(consumer), "message");
-  return [`consumer "${consumer.name}" will repeat up to ${repeated} delivered before the backup`];
+  return [`consumer "${consumer.name}" will redeliver up to ${repeated} from before the backup`];
 }
 
 /** Consumers that had skipped messages, because they were ahead of the stream. A restore does not put them back. */
@@ -245,7 +241,7 @@ const skipping = ({ record: { former = [] } }: StreamReader): readonly ConsumerO
     .map(({ name, position }) => ({
       name,
       outcome: "ahead",
-      text: `consumer "${name}" was ahead of its stream, and may have skipped messages after sequence ${position}`,
+      text: `consumer "${name}" was ahead of the stream's last sequence and may have skipped messages after sequence ${position}`,
     }));
 
 export interface StreamSource extends MessageSource {

@@ -42,12 +42,16 @@ async function refuseExpectedDeletion(repository: Repository, name: string): Pro
   const backups = await lastBackups(repository, await repository.snapshots());
   if (![...backups.values()].some(({ entry }) => isNamed(entry, name))) {
     throw new RelightError("STREAM_NOT_FOUND", `stream ${name} was deleted as expected, and no backups of it remain`, {
-      hint: "Its backups have expired. An off-site copy with longer retention may still have one.",
+      hint: "Check for an off-site copy with longer retention. The stream's backups in this repository have expired.",
     });
   }
-  throw new RelightError("STREAM_NOT_FOUND", `stream ${name} was deleted as expected, so \`latest\` leaves it out`, {
-    hint: hintWith`Restore it by a snapshot id. List its backups with: ${suggested`relight snapshots ${name}`}`,
-  });
+  throw new RelightError(
+    "STREAM_NOT_FOUND",
+    `stream ${name} was deleted as expected, so it is not included in \`latest\``,
+    {
+      hint: hintWith`Specify a snapshot ID. List the stream's snapshots with: ${suggested`relight snapshots ${name}`}`,
+    },
+  );
 }
 
 /**
@@ -74,17 +78,17 @@ export async function matchStreams(
     if (known.some((entry) => isNamed(entry, name))) continue;
     const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
     if (saved.some(({ entry }) => isNamed(entry, name))) {
-      throw new RelightError("STREAM_NOT_FOUND", `only a safety snapshot has ${name}, and no backup`, {
-        hint: hintWith`Name that snapshot by its id. It is on hold in the list of: ${suggested`relight snapshots`}`,
+      throw new RelightError("STREAM_NOT_FOUND", `stream ${name} exists only in a safety backup`, {
+        hint: hintWith`Specify the snapshot ID of the safety backup. List the held snapshots with: ${suggested`relight snapshots`}`,
       });
     }
     if (moment.snapshot === "latest" && !moment.at) await refuseExpectedDeletion(repository, name);
     const meant = didYouMean(name, known);
-    throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time${meant}`, {
+    throw new RelightError("STREAM_NOT_FOUND", `stream ${name} not found in the selected backups${meant}`, {
       hint:
         known.length === 0
-          ? hintWith`It has no backup of any stream by then. See when its backups begin: ${suggested`relight snapshots`}`
-          : hintWith`List its streams with: ${suggested`relight show latest`}`,
+          ? hintWith`The repository has no backups that old. List the available snapshots with: ${suggested`relight snapshots`}`
+          : hintWith`List the backed-up streams with: ${suggested`relight show latest`}`,
     });
   }
   const isMeant = (entry: ExpiredEntry, includesGone = false): boolean => {
@@ -126,8 +130,8 @@ export async function selectStreams(
 ): Promise<readonly StreamState[]> {
   const { states, expired, names } = await matchStreams(repository, selection);
   if (states.length + expired.length === 0) {
-    throw new RelightError("NO_STREAMS", "the account had no streams at that time", {
-      hint: hintWith`Name an earlier snapshot or time, or the streams that are gone. See them with: ${suggested`relight show latest`}`,
+    throw new RelightError("NO_STREAMS", "the account had no streams at the specified time", {
+      hint: hintWith`Specify an earlier snapshot or time, or specify the deleted streams by name. List them with: ${suggested`relight show latest`}`,
     });
   }
   // Expired streams take part, or another account's stream of that name would be selected in their place.
@@ -157,9 +161,9 @@ function inOneAccount<Match extends { readonly entry: StreamName }>(
     const names = [...byAccount.keys()].map((one) => `'${one}/${stream}'`).join(" or ");
     throw new RelightError(
       "USAGE",
-      `several accounts have ${isAll ? "streams in the repository" : `a stream ${stream}`}`,
+      `${isAll ? "the repository contains streams from" : `stream ${stream} exists in`} more than one account`,
       {
-        hint: `Name one of them: ${names}`,
+        hint: `Specify the account: ${names}`,
       },
     );
   });

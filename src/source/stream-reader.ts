@@ -328,6 +328,6 @@ function withHigherLimits(config: StreamRecord["config"], later: StreamRecord["c
 }
 
 export function damagedSegment(stream: string, { first, last, pack }: Segment): RelightError {
-  const message = `messages ${first} to ${last} of "${stream}" in ${objectOf(pack)} have changed since they were stored`;
+  const message = `messages ${first} to ${last} of "${stream}" in ${objectOf(pack)} are corrupt`;
   return new RelightError("REPOSITORY_DAMAGED", message, { context: { stream, first, last, pack } });
 }

@@ -57,9 +57,9 @@ export async function withRestores(repository: Repository, states: States, searc
       : await broughtBy(repository, last, async (ms) => (await statesAt(ms)).get(key));
     if (seenUntil) return [key, { ...state, ...around, restoredFrom: brought }];
     const what = brought
-      ? "its backup, with whatever that restore left out, and without later messages"
-      : "what it had before, and not at that time";
-    const warning = `a restore replaced it at ${timeText(last.at)} with ${countText(after.messages, "message")}, and no backup shows that: this is ${what}`;
+      ? "the backup used for that restore, including any messages it skipped and excluding later messages"
+      : "the state before the restore, not the state at the specified time";
+    const warning = `a restore replaced the stream at ${timeText(last.at)} (${countText(after.messages, "message")}) and the result was not backed up; using ${what}`;
     const found = brought ?? state;
     return [key, { ...found, ...around, hasGoneBack: true, warnings: [...(found.warnings ?? []), warning] }];
   });
@@ -105,5 +105,7 @@ function leftOutWarnings(
 ): string[] {
   if (next || after.messages >= entry.messages || config.max_age || config.allow_msg_ttl) return [];
   const kept = countText(after.messages, "message");
-  return [`the restore of ${timeText(at)} left it with ${kept}; this also has whatever that restore left out`];
+  return [
+    `the restore of ${timeText(at)} left the stream with ${kept}; this backup also includes any messages skipped by that restore`,
+  ];
 }

@@ -118,7 +118,7 @@ async function existingNames(directory: string): Promise<string[]> {
 }
 
 function cancelled(signal: AbortSignal): RelightError {
-  return new RelightError("CANCELLED", "the backup was cancelled; finished backups are kept", {
+  return new RelightError("CANCELLED", "backup cancelled; completed stream backups were kept", {
     cause: signal.reason,
   });
 }

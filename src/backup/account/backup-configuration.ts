@@ -66,12 +66,12 @@ export async function backupConfiguration(
   for (const stream of missing) settle({ stream, status: "failed", error: silentStream(stream, offline[stream]) });
   for (const info of streams) {
     const stream = info.config.name;
-    if (options.signal?.aborted) throw new RelightError("CANCELLED", "the backup was cancelled; nothing was kept");
+    if (options.signal?.aborted) throw new RelightError("CANCELLED", "backup cancelled; no files were saved");
     const files: string[] = [];
     const claim = (name: string): string => {
       if (taken.has(name)) throw sameName(name);
       if (Buffer.byteLength(name) > 255 || name.includes("\0")) {
-        throw new RelightError("FILE_SYSTEM", `this layout needs a file "${name}", and no file can have that name`, {
+        throw new RelightError("FILE_SYSTEM", `the config layout requires an invalid file name: "${name}"`, {
           hint: `Back up without ${Flag.layout} config.`,
         });
       }
@@ -82,7 +82,7 @@ export async function backupConfiguration(
     try {
       settle(await backupOne(session, info, { ...options, path: staged.path, files, claim }));
     } catch (error) {
-      if (options.signal?.aborted) throw new RelightError("CANCELLED", "the backup was cancelled; nothing was kept");
+      if (options.signal?.aborted) throw new RelightError("CANCELLED", "backup cancelled; no files were saved");
       // Remove its files: a configuration without data would be restored as an empty stream.
       for (const name of files) {
         await rm(join(staged.path, name), { force: true });
@@ -95,14 +95,14 @@ export async function backupConfiguration(
   if (options.force && results.some((result) => result.status === "failed")) {
     throw new RelightError("PARTIAL", "some streams failed, so the existing backup was not replaced", {
       context: { failed: results.filter((result) => result.status === "failed").map((result) => result.stream) },
-      hint: "Choose another directory to keep the streams that could be backed up.",
+      hint: "Back up to a different directory to keep a partial backup.",
     });
   }
   if (results.some((result) => result.status === "backed-up") || results.length === 0) {
     if (options.force) {
       const present = new Set(streams.map((info) => info.config.name));
       const vanished = await keepVanished(staged.target, staged.path, present).catch(
-        fileSystemFailure(`cannot keep older backups from ${staged.target}`),
+        fileSystemFailure(`failed to preserve the older backups in ${staged.target}`),
       );
       if (vanished.length > 0) options.onVanished?.(vanished);
     }
@@ -144,7 +144,7 @@ async function backupOne(
     notes.push(...(await backupData(session, info, options, claim(configFileName.data(stream)))));
     if (info.config.storage === "memory") {
       notes.push(
-        "a stream in memory; relight account restore puts it back into memory, but a server for which you extract the .tgz keeps it in files",
+        "this stream uses memory storage, which relight account restore preserves; extracting the .tgz manually converts it to file storage",
       );
     }
   }
@@ -155,9 +155,9 @@ async function backupOne(
 function sameName(name: string): RelightError {
   return new RelightError(
     "FILE_SYSTEM",
-    `a stream and a consumer would have the same file name in this layout: ${name}`,
+    `a stream and a consumer have the same file name in the config layout: ${name}`,
     {
-      hint: `Use ${Flag.layout} directories, which has a directory for each stream.`,
+      hint: `Use ${Flag.layout} directories to write each stream to its own directory.`,
     },
   );
 }
@@ -186,8 +186,8 @@ async function backupData(
       before,
     );
     if (taken.created !== before.created) {
-      throw new RelightError("SOURCE_CHANGED", `"${stream}" was deleted and created again while it was backed up`, {
-        hint: "Run the backup again.",
+      throw new RelightError("SOURCE_CHANGED", `stream "${stream}" was deleted and recreated during the backup`, {
+        hint: "Retry the backup.",
       });
     }
     const { format, problems } = received.checked.report;

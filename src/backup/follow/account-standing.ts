@@ -49,12 +49,12 @@ export class AccountStanding {
   /** Why nothing can be learnt of any stream; undefined: the servers answer. */
   faultOf({ api: { connection } }: Session): RelightError | undefined {
     if (connection.isClosed() || connection.info !== undefined) return this.listError;
-    return new RelightError("CONNECTION_LOST", "the connection to the servers is lost");
+    return new RelightError("CONNECTION_LOST", "lost the connection to the NATS servers");
   }
 
   /** Why a stream does not answer; undefined: it has answered. */
   silenceOf(name: string): RelightError | undefined {
-    return this.silent.has(name) ? silentStream(name, this.silent.get(name) ?? "it has no leader") : undefined;
+    return this.silent.has(name) ? silentStream(name, this.silent.get(name) ?? "no stream leader") : undefined;
   }
 
   /** Why the last step of a chain has failed. */

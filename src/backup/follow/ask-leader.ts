@@ -16,7 +16,7 @@ export async function askLeader(clock: Clock, { api }: Session, stream: string, 
   const ask = (): Promise<void> =>
     api.streamInfo(stream).then((info) => {
       if (isLed(info)) resolve(info);
-      else if (clock.monotonic() >= until) reject(silentStream(stream, "it has no leader"));
+      else if (clock.monotonic() >= until) reject(silentStream(stream, "no stream leader"));
     }, reject);
   // Unlike `until`, this does not wait for the answer that may be lost.
   const stopAsking = insists ? clock.every(againMs, ask) : undefined;

@@ -77,7 +77,7 @@ export class AuditListener implements AuditedSnapshots {
       write: (events) => recordAuditEvents(repository, events),
       onFailure: (thrown) => {
         const { code, message, hint } = asRelightError(thrown);
-        options.onWarning(new RelightError(code, `cannot record a purge or deletion: ${message}`, { hint }));
+        options.onWarning(new RelightError(code, `failed to record a purge or deletion: ${message}`, { hint }));
       },
     });
   }
@@ -223,7 +223,7 @@ export class AuditListener implements AuditedSnapshots {
   #warnOfPermission(account: string): void {
     if (this.#hasWarnedOfPermission) return;
     this.#hasWarnedOfPermission = true;
-    const message = `purges of queues will not be detected${inAccount(account)}`;
+    const message = `queue purges will not be detected${inAccount(account)}`;
     const hint = `Allow the backup user to subscribe to "${auditSubject}".`;
     this.#options.onWarning(new RelightError("PERMISSION_DENIED", message, { hint }));
   }
@@ -232,7 +232,7 @@ export class AuditListener implements AuditedSnapshots {
     const now = this.#options.clock.monotonic();
     if (now - this.#warnedOfOverloadAt < overloadWarningMs) return;
     this.#warnedOfOverloadAt = now;
-    const message = `purge detection paused${inAccount(account)}: audit events arrive faster than they can be read`;
+    const message = `purge detection paused${inAccount(account)}: audit events are arriving faster than they can be processed`;
     const hint = "Reduce the account's JetStream API requests, or run Relight closer to the servers.";
     this.#options.onWarning(new RelightError("TIMEOUT", message, { hint }));
   }

@@ -64,7 +64,7 @@ export class Chains {
       // An expected deletion pins nothing.
       const isRecreated = how === "whole" && old.info.created !== record.created;
       if (!isDoubted && !isRecreated && old.pinnedAt === record.before[0]?.takenAt) return old.absorb(record);
-      old.close("a backup has replaced its start");
+      old.close("a newer backup replaced the base snapshot");
     } else if (old && known?.storedAt === undefined) return;
     const stream = new FollowedStream(this.#context, entry, record);
     if (old) stream.meet(old.lastBackup);

@@ -47,7 +47,7 @@ export class EarlyTail {
   #keep(batch: EntryBatch): void {
     if (this.#room.bytes <= 0) {
       this.close();
-      throw new RelightError("CANCELLED", "no more messages are wanted now");
+      throw new RelightError("CANCELLED", "message read cancelled");
     }
     this.#room.bytes -= this.#entries.add(batch, 0);
   }

@@ -189,7 +189,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const cleanedUp = stopped.then(() => endsWithin(snapshots, cleanUpMs, options));
   const [unstored] = await Promise.all([following, audit?.listener.run(signal), cleanedUp]);
   failed.signal.throwIfAborted();
-  if (!last) throw new RelightError("CANCELLED", unstored ? `cancelled, so ${unstored.message}` : "cancelled");
+  if (!last) throw new RelightError("CANCELLED", unstored ? `cancelled: ${unstored.message}` : "cancelled");
   if (unstored) throw unstored;
   return last;
 }

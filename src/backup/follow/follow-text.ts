@@ -6,20 +6,22 @@ import type { Stall } from "./watchdog.ts";
 
 /** What is wrong with the streams of a stall, without their names. Pure. */
 export const stallText = ({ since, cause }: Stall): string =>
-  `nothing was stored since ${timeText(since)}. Cause: ${cause.message}`;
+  `no changes saved since ${timeText(since)}: ${cause.message}`;
 
 /** An event as a sentence for a log. Pure. */
 export function followText(event: FollowEvent): string {
   if (event.kind === "warning") return event.error.message;
-  if (event.kind === "trouble" && event.stall) return `trouble with ${event.what}: ${stallText(event.stall)}`;
-  if (event.kind === "recovered" && event.stall) return `following goes on for ${event.what}`;
-  if (event.kind === "trouble") return `trouble with ${event.what}: ${event.error.message}`;
-  if (event.kind === "recovered") return `${event.what} works again`;
-  if (event.kind === "interrupted") return `${keyOf(event)} waits for a snapshot: ${event.reason}`;
+  if (event.kind === "trouble" && event.stall)
+    return `continuous backup stalled for ${event.what}: ${stallText(event.stall)}`;
+  if (event.kind === "recovered" && event.stall) return `continuous backup resumed for ${event.what}`;
+  if (event.kind === "trouble") return `problem with ${event.what}: ${event.error.message}`;
+  if (event.kind === "recovered") return `resolved: problem with ${event.what}`;
+  if (event.kind === "interrupted")
+    return `continuous backup of ${keyOf(event)} is paused until the next snapshot: ${event.reason}`;
   const every = (ms: number): string => `every ${durationWords(ms).replace(/^1 /, "")}`;
   const sooner = event.sizeWithinMs < event.withinMs ? ` (${every(event.sizeWithinMs)} if its size changes)` : "";
   const polled = `${keyOf(event)} is polled ${every(event.withinMs)}${sooner}`;
-  if (event.by === "consumer") return `${keyOf(event)} is followed: each message is read as it comes`;
-  if (event.mayGetConsumer) return `${polled} while it is quiet, and followed while it is busy`;
-  return `${polled}: a message that is gone again sooner is missed`;
+  if (event.by === "consumer") return `${keyOf(event)} is backed up in real time, as messages arrive`;
+  if (event.mayGetConsumer) return `${polled} when idle, and backed up in real time when busy`;
+  return `${polled}; messages that arrive and are removed between polls are not backed up`;
 }

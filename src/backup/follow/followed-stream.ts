@@ -186,7 +186,7 @@ export class FollowedStream {
       this.#hasChanged ||= !this.hasCaughtUp;
       return undefined;
     } catch (error) {
-      if (isRelightError(error, "STREAM_NOT_FOUND")) this.#break(ended("it is gone"));
+      if (isRelightError(error, "STREAM_NOT_FOUND")) this.#break(ended("the stream no longer exists"));
       else if (isRelightError(error, "HISTORY_DIVERGED", "SOURCE_CHANGED")) this.#break(error);
       this.#hasChanged = true;
       if (this.end || this.#context.signal.aborted || isRelightError(error, "CANCELLED")) return undefined;
@@ -294,12 +294,12 @@ export class FollowedStream {
 
   /** `read`: the last sequence that had arrived when the leader was asked. Throws HISTORY_DIVERGED. */
   #check(session: Session, info: StreamInfo, read: number): void {
-    if (info.created !== this.info.created) throw ended("it was created again");
+    if (info.created !== this.info.created) throw ended("the stream was recreated");
     // A new leader may still be behind the last one.
     const wentBack = Number(info.config.num_replicas) > 1 ? undefined : true;
     if (info.state.last_seq < read)
-      throw ended(`it went back from sequence ${read} to ${info.state.last_seq}`, { wentBack });
-    if (holderOf(info).stage) throw ended("a restore is changing it");
+      throw ended(`the stream was rolled back from sequence ${read} to ${info.state.last_seq}`, { wentBack });
+    if (holderOf(info).stage) throw ended("a restore of the stream is in progress");
     this.#noteAnswerer(session, info);
   }
 
@@ -317,7 +317,7 @@ export class FollowedStream {
     const knownMs = Math.max(this.#writtenBefore, Date.parse(this.info.state.last_ts) || 0);
     // A message from a clock that was ahead shows nothing.
     if (found && found.timeMs > knownMs && found.timeMs <= nowMs)
-      throw ended(`it has another message ${seq} now`, { wentBack: true });
+      throw ended(`the message at sequence ${seq} has changed`, { wentBack: true });
   }
 
   /** A server has a new id after each start. One that is in no cluster names a leader only in some answers. */

@@ -53,7 +53,7 @@ export function* unsureAt(state: FollowerState, time: number): Generator<Lagging
       yield { account, stream, cause: () => withAdvice(causeOfChain(state, { account, stream }, owner, chain)) };
     if (unsure.length > 0 || owner.standing.listedAt >= time) continue;
     const all = { account, stream: "*" };
-    const unlisted = (): RelightError => new RelightError("TIMEOUT", "the account's streams were not listed in time");
+    const unlisted = (): RelightError => new RelightError("TIMEOUT", "timed out listing the account's streams");
     yield { ...all, cause: () => withAdvice(causeOfAccount(state, all, owner) ?? unlisted()) };
   }
 }
@@ -95,13 +95,13 @@ function causeOfChain(state: FollowerState, one: Named, owner: FollowedAccount, 
   if (known) return known;
   if (chain.feed.isQueued || (chain.isStepping && chain.feed.backlog.bytes > 0 && state.writer.isFull)) {
     const hint =
-      "Wait for it to catch up. If it does not, check the speed of the store and of the link to the servers.";
-    return new RelightError("NOT_FOLLOWED", "more is waiting than the follower can read and store at once", { hint });
+      "Wait for the backup to catch up. If the lag persists, check the throughput to the store and to the NATS servers.";
+    return new RelightError("NOT_FOLLOWED", "the backlog of messages is too large to back up immediately", { hint });
   }
   if (chain.isStepping || !owner.isListedInTime)
-    return new RelightError("TIMEOUT", "the servers have not answered yet");
-  return new RelightError(unexplained, "the follower does not know why", {
-    hint: "Start the follower again, and report this as a bug, with its log.",
+    return new RelightError("TIMEOUT", "waiting for the NATS servers to respond");
+  return new RelightError(unexplained, "unknown cause", {
+    hint: "Restart the continuous backup, and file a bug report that includes the log.",
   });
 }
 
@@ -110,6 +110,6 @@ function withAdvice(error: RelightError): RelightError {
   const { code, message, context, hint } = error;
   const isUsual = ["TIMEOUT", "CONNECTION_LOST", "STREAM_OFFLINE"].includes(code) && hint === catalogue[code].hint;
   if (!isUsual) return error;
-  const advice = `The follower keeps trying. See what is wrong with the servers: ${shellCommand`relight cluster status`}`;
+  const advice = `Relight will keep retrying. Check the NATS servers: ${shellCommand`relight cluster status`}`;
   return new RelightError(code, message, { context, hint: advice });
 }

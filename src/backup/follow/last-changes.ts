@@ -2,7 +2,7 @@ import { asRelightError, RelightError } from "../../errors.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Clock } from "../../system/clock.ts";
 import { endsWithin } from "../../system/ends-within.ts";
-import { groupDigits, shortNameList } from "../../text/text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { askAllConsumers } from "./due-streams.ts";
 import { type FollowerState, unsureAt, withoutChain } from "./lagging-streams.ts";
 import type { Lagging, Stall } from "./watchdog.ts";
@@ -33,7 +33,7 @@ export async function readLastChanges(state: FollowerState, round: LastRound): P
   const asking = Promise.all(
     accounts.map(({ session, streams }) => askAllConsumers(session, streams.values(), stop.signal)),
   );
-  let unseen: RelightError | undefined = new RelightError("TIMEOUT", "the accounts were not listed in time");
+  let unseen: RelightError | undefined = new RelightError("TIMEOUT", "timed out listing accounts");
   const looking = Promise.resolve(round.look?.())
     .then(() => undefined, asRelightError)
     .then((error) => {
@@ -92,13 +92,13 @@ export function lacksError(unread: readonly Stall[], unstored: RelightError | un
   const lines = [
     ...(unstored ? [unstored.message] : []),
     ...unread.slice(0, causesShown).map(({ streams, cause }) => {
-      return `the repository lacks the last changes of ${shortNameList(streams.map(keyOf))}: ${cause.message}`;
+      return `failed to back up the latest changes to ${shortNameList(streams.map(keyOf))}: ${cause.message}`;
     }),
-    ...(more > 0 ? [`the same goes for ${groupDigits(more)} more streams`] : []),
+    ...(more > 0 ? [`${countText(more, "more stream")} also failed`] : []),
   ];
   const stored = (unstored?.context.streams ?? []) as readonly string[];
   return new RelightError(unstored?.code ?? "NOT_FOLLOWED", lines.join("\n"), {
-    hint: unstored?.hint ?? "Make a backup when that is fixed. It stores what the streams still have then.",
+    hint: unstored?.hint ?? "Fix the error, then run a backup to save the messages that are still in the streams.",
     context: { streams: [...new Set([...stored, ...unread.flatMap(({ streams }) => streams.map(keyOf))])].sort() },
   });
 }

@@ -102,10 +102,11 @@ export class LiveSet {
     const exact = this.#exact;
     const stored = live && exact.live.union(this.#came);
     const unread = stored && live.difference(stored);
-    if (unread?.count && unread.first <= this.through) throw ended(`it has message ${unread.first}, which it had not`);
+    if (unread?.count && unread.first <= this.through)
+      throw ended(`an unexpected message appeared at sequence ${unread.first}`);
     const segments = this.#segments;
     const loss = live && findLoss({ ...exact, segments }, { info, live, segments }, context);
-    if (loss) throw ended("it has lost messages");
+    if (loss) throw ended("the stream lost messages");
     this.through = through;
     // A value that was overwritten before it was read leaves the older one in place, until its successor is read.
     const lacksValues = Boolean(unread?.count) && overwritesMessages(info.config);

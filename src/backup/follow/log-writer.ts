@@ -104,7 +104,7 @@ export class LogWriter {
 
   get #silence(): string {
     const since = new Date(this.#owed?.time ?? this.#options.now()).toISOString();
-    return `${this.#repository.store.address} has taken nothing since ${timeText(since)}`;
+    return `no write to ${this.#repository.store.address} has succeeded since ${timeText(since)}`;
   }
 
   /** Says which changes are not durable; undefined: all are. */
@@ -112,10 +112,14 @@ export class LogWriter {
     const streams = [...this.owedStreams.keys()].sort();
     if (streams.length === 0) return undefined;
     const silent = this.#silence;
-    return new RelightError("STORE_FAILED", `${silent}, so it lacks the last changes of ${shortNameList(streams)}`, {
-      hint: "Check the store. The next backup stores what the streams still have then.",
-      context: { streams },
-    });
+    return new RelightError(
+      "STORE_FAILED",
+      `${silent}; the latest changes to ${shortNameList(streams)} are not backed up`,
+      {
+        hint: "Check the repository storage. The next backup will save the messages that are still in the streams.",
+        context: { streams },
+      },
+    );
   }
 
   /** Counts messages that a later change will have. A negative size gives them up. */

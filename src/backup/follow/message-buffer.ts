@@ -69,7 +69,7 @@ export class MessageBuffer {
     const known = this.marks.find(({ sequence }) => sequence === batch.rows.sequence[row]);
     if (known === undefined) return;
     if (known.mark !== markOf(batch, row, this.#hash)) {
-      const message = `"${this.#stream}" has a different message ${known.sequence} now`;
+      const message = `the message at sequence ${known.sequence} of "${this.#stream}" has changed`;
       throw new RelightError("HISTORY_DIVERGED", message, { context: { wentBack: true } });
     }
     this.isConfirmed = true;

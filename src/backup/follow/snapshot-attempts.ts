@@ -110,11 +110,13 @@ export class SnapshotAttempts {
 
   /** Why a stream still waits for its snapshot. */
   causeOf(one: Named): RelightError {
-    if (this.isPostponed(one)) return notFollowed("a restore is changing it");
+    if (this.isPostponed(one)) return notFollowed("a restore of the stream is in progress");
     const isRunning = this.#of(one).length > 0;
     return (
       this.failureOf(one) ??
-      notFollowed(isRunning ? "its snapshot has not ended" : "its snapshot has not begun, or waits for another one")
+      notFollowed(
+        isRunning ? "a snapshot of the stream is still running" : "a snapshot of the stream has not started yet",
+      )
     );
   }
 

@@ -228,7 +228,10 @@ export class StreamFeed {
   #checkProof(): void {
     if (this.#options.buffer.isConfirmed) this.needsProof = false;
     if (this.needsProof)
-      throw new RelightError("HISTORY_DIVERGED", "the server has none of its last messages any more");
+      throw new RelightError(
+        "HISTORY_DIVERGED",
+        "the server no longer has any of the most recently backed-up messages",
+      );
   }
 
   #checkTail(): void {
@@ -237,4 +240,4 @@ export class StreamFeed {
   }
 }
 
-const unwanted = (): RelightError => new RelightError("CANCELLED", "no more messages are wanted now");
+const unwanted = (): RelightError => new RelightError("CANCELLED", "message read cancelled");

@@ -26,6 +26,6 @@ export function lostAtRestart(
   // A cluster makes the same stream again, and empty. No command does that.
   const isRestart = cluster ? kind === "went-back" : record.serverId !== undefined && record.serverId !== serverId;
   if (!isRestart) return undefined;
-  const text = `it is in memory, and a restart has emptied it; its last backup has ${countText(live.count, "message")}, which an undo brings back`;
+  const text = `a server restart emptied this in-memory stream; relight undo can restore ${countText(live.count, "message")} from the last backup`;
   return [{ code: "restarted", text }];
 }

@@ -78,10 +78,10 @@ export class ArchiveReading implements RunningCheck {
     await using file = await open(path);
     const piece = new Uint8Array(pieceBytes);
     for (let position = 0; ; ) {
-      if (this.#state === "cancelled") throw new RelightError("CANCELLED", "the reading of the archive was cancelled");
+      if (this.#state === "cancelled") throw new RelightError("CANCELLED", "archive read cancelled");
       if (position < this.#written) {
         const { bytesRead } = await file.read(piece, 0, Math.min(pieceBytes, this.#written - position), position);
-        if (bytesRead === 0) throw new RelightError("FILE_SYSTEM", `${path} became shorter`);
+        if (bytesRead === 0) throw new RelightError("FILE_SYSTEM", `${path} was truncated while being read`);
         const decrypted = cipher?.apply(piece.subarray(0, bytesRead), position);
         position += bytesRead;
         for (const _step of this.#inspector.pushInSteps(decrypted ?? piece.subarray(0, bytesRead))) await sink.room();

@@ -374,7 +374,7 @@ function wholeAccounts(
 function archiveWarning(packs: number): string | undefined {
   if (packs === 0) return undefined;
   return (
-    `the store has archived ${countText(packs, "pack")} of the last backups, so what the streams still have is stored again. ` +
-    "See what must be thawed before a restore: relight verify"
+    `recent backups have ${countText(packs, "pack")} in an archive storage tier, so messages that are still in the streams will be uploaded again. ` +
+    "List the data that must be thawed before a restore: relight verify"
   );
 }

@@ -61,7 +61,7 @@ export async function checkRestores(
   }
   if (here.length === 0 || isAhead || last.after.messages === 0) return { kind: "none" };
   if (!isSame && !endsLoss(undone, entry)) return { kind: "none" };
-  const text = `it has lost messages since its restore of ${timeText(last.at)}`;
+  const text = `the stream has lost messages since it was restored on ${timeText(last.at)}`;
   return { kind: "lost", loss: { code: "messages-lost", text } };
 }
 

@@ -34,9 +34,9 @@ export function skippingText(ahead: readonly string[], former: readonly FormerCo
   const isOne = names.length === 1;
   const who = `${isOne ? "consumer" : "consumers"} ${shortNameList(names.map((name) => `"${name}"`))}`;
   if (ahead.length > 0)
-    return `${who} ${isOne ? "is" : "are"} ahead of the stream, and ${isOne ? "skips" : "skip"} new messages`;
+    return `${who} ${isOne ? "is" : "are"} ahead of the stream's last sequence and will skip new messages`;
   const isStateLost = former.every((entry) => entry.cause !== "ahead" || entry.isStateLost);
   if (isStateLost)
-    return `${who} lost ${isOne ? "its position" : "their positions"} on the server, and may have skipped messages`;
-  return `${who} ${isOne ? "was" : "were"} ahead of the stream, and ${isOne ? "has" : "have"} skipped messages`;
+    return `${who} lost ${isOne ? "its position" : "their positions"} on the server and may have skipped messages`;
+  return `${who} ${isOne ? "was" : "were"} ahead of the stream's last sequence and skipped messages`;
 }

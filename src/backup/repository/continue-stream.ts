@@ -89,7 +89,7 @@ export class ContinuityCheck {
     if (this.#tooYoung > this.confirmed) return rewritten(stream, this.#tooYoung);
     // An empty stream has no messages to recognise it by, and nothing to lose.
     if (hasSameCreation(this.#known, info) || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
-    return `it was created again on ${info.created}, and has none of the last messages from ${takenAt}`;
+    return `the stream was recreated on ${info.created} and contains none of the latest messages from the backup of ${takenAt}`;
   }
 }
 
@@ -101,15 +101,15 @@ export function hasSameCreation({ created, serverTime, state }: StreamRecord, in
 }
 
 const rewritten = (stream: string, sequence: number): string =>
-  `"${stream}" has a different message ${sequence} than at the last backup`;
+  `the message at sequence ${sequence} of "${stream}" has changed since the last backup`;
 
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
 export function otherStream(before: StreamRecord, { created, state }: StreamInfo): string | undefined {
   // A backup may have read on after the state that it saw.
   const ended = Math.max(before.state.last_seq, before.live.last);
   if (state.last_seq >= ended) return undefined;
-  const again = created === before.created ? "" : ` (created again on ${created})`;
-  return `it ends at sequence ${state.last_seq}${again}, but ended at ${ended} on ${before.takenAt}`;
+  const again = created === before.created ? "" : ` (stream recreated on ${created})`;
+  return `the last sequence dropped from ${ended} to ${state.last_seq} since the backup of ${before.takenAt}${again}`;
 }
 
 export interface StreamEnd {

@@ -167,7 +167,7 @@ export function notesOf(
 ): readonly Loss[] {
   const notes: Loss[] = [];
   if (missing.length > 0) {
-    const text = `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`;
+    const text = `consumers did not respond, so their state from the last backup (if any) was kept: ${missing.join(", ")}`;
     notes.push({ code: "consumers-missing", text });
   }
   if (unlistedConsumers) {

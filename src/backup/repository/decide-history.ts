@@ -78,7 +78,7 @@ export function decideHistory(last: LastBackup, facts: HistoryFacts, restores: C
   if (!isPinned) return { notes: [], beforeLosses };
 
   const tail = isStillOpen && tailOf(facts.tails, entry.takenAt);
-  const reason = tail ? tailText(tail) : `it was restored on ${timeText(restore.at)}`;
+  const reason = tail ? tailText(tail) : `the stream was restored on ${timeText(restore.at)}`;
   const pinned = { isContinued: continuesAfter(restore, last, facts), reason, restoredAt: restore.at };
   return { notes: [], pinned, beforeLosses };
 }
@@ -104,7 +104,7 @@ function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): Hi
   const mayBeRestart = ofMessages && !wasDeleted && facts.restores.length === 0;
   const ofRestart = mayBeRestart && lostAtRestart(record, { serverId, now, kind: ofMessages.code as LossKind });
   if (ofRestart) {
-    const pinned = { isContinued: false, reason: "a restart has emptied it", isRestart: true } as const;
+    const pinned = { isContinued: false, reason: "a server restart emptied the stream", isRestart: true } as const;
     return { notes: entry.isRestart ? [] : ofRestart, pinned, beforeLosses: openBefore };
   }
 
@@ -119,7 +119,7 @@ function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): Hi
   };
   const differed = checked?.kind === "differed" ? checked : undefined;
   if (differed) {
-    const text = `its earlier backups differ from the server, so it was stored again; ${differed.difference.text}`;
+    const text = `earlier backups do not match the server, so the stream was backed up again; ${differed.difference.text}`;
     notes.push({ code: "differed", text });
     // The server may be the one that is wrong.
     if (differed.hasOtherMessages) pinned = { isContinued: false, reason: text };

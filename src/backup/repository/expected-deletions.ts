@@ -68,7 +68,9 @@ export class ExpectedDeletions {
   /** Adds to the text of a loss why the pattern has not covered it. */
   explain<Note extends { readonly text: string }>(stream: Named, note: Note): Note {
     const doubt = this.#doubts.get(keyOf(stream));
-    return doubt === undefined ? note : { ...note, text: `${note.text}. Its deletion is expected, but ${doubt}` };
+    return doubt === undefined
+      ? note
+      : { ...note, text: `${note.text}. The stream is configured as an expected deletion, but ${doubt}` };
   }
 
   async #findDoubt(entry: StreamEntry, observation: AccountObservation): Promise<string | undefined> {
@@ -76,16 +78,16 @@ export class ExpectedDeletions {
     const events = await this.#eventsOf(entry);
     const isReported = entry.vanishedAt !== null && restores.length === 0;
     const usableEvents = isReported ? lateEvents(entry, events) : events;
-    if (isReported && usableEvents.length === 0) return "it was already reported as lost";
+    if (isReported && usableEvents.length === 0) return "the data loss was already reported";
     // The release of a deleted stream would end its other losses too.
-    if (!isReported && openLosses(entry, restores).length > 0) return "it has an earlier loss that is still open";
+    if (!isReported && openLosses(entry, restores).length > 0) return "an earlier data loss is unresolved";
     const record = await this.#repository.readRecord(entry.record).catch(unlessUnreadable);
     if (!record) return "its last backup cannot be read";
     const last = { entry, record, restores };
     if (hasDeletionEvent(last, usableEvents)) return undefined;
-    if (isReported) return "it was already reported as lost";
+    if (isReported) return "the data loss was already reported";
     // A replacement deletes the stream itself.
-    if (entry.isSafety && restores.length === 0) return "a restore of it has not finished";
+    if (entry.isSafety && restores.length === 0) return "a restore of the stream has not finished";
     return await this.#findDoubtAboutServers(last, observation);
   }
 
@@ -97,8 +99,8 @@ export class ExpectedDeletions {
     const survivors = snapshot && !isStandalone ? await this.#findSurvivors(last, snapshot, witnesses) : [];
     if (rulesOutDataLoss({ server, isSameProcess, survivors })) return undefined;
     const hasRestarted = isStandalone && snapshot?.streamServers?.[last.entry.account] !== undefined;
-    const cause = hasRestarted ? "the server has restarted since the last backup" : "a lost disk cannot be ruled out";
-    return `no audit event confirms it, and ${cause}`;
+    const cause = hasRestarted ? "the server has restarted since the last backup" : "disk loss cannot be ruled out";
+    return `no audit event confirms the deletion and ${cause}`;
   }
 
   /** The snapshot of the run that made the backup. Later snapshots repeat the entry, but saw other server processes. */

@@ -4,7 +4,7 @@ import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { throwIfCancelled } from "../../system/context.ts";
-import { groupDigits } from "../../text/text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
 import { compareStates } from "../loss/compare-states.ts";
 import { countKeys } from "../loss/count-keys.ts";
 import type { RunClock } from "../loss/evicted.ts";
@@ -29,8 +29,8 @@ export function findLoss(
   if (streamMatcher(expectPurges)(known)) return undefined;
   const code = compareStates({ record: known }, { messages: { stream, times } });
   if (!code) return undefined;
-  const count = `${groupDigits(known.live.difference(stream.live).count)} of the ${groupDigits(known.live.count)}`;
-  return { code, text: `it lost ${count} messages of its last backup, which its limits do not explain` };
+  const count = `${groupDigits(known.live.difference(stream.live).count)} of ${countText(known.live.count, "message")}`;
+  return { code, text: `the stream lost ${count} since the last backup (not explained by stream limits)` };
 }
 
 /** The same, but a bucket is asked whether only deleted keys have gone. Never throws, but for CANCELLED. */

@@ -61,7 +61,7 @@ export async function judgeKeys(
   const isInSteps = deletion.backup.takenAt !== last.entry.takenAt;
   const { deleted: keys, of, isReported } = deletion;
   const things = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
-  const text = `${groupDigits(keys)} of its ${groupDigits(of)} ${things} were deleted, far more than is usual for it`;
+  const text = `${groupDigits(keys)} of ${groupDigits(of)} ${things} were deleted, far more than usual for this bucket`;
   // This backup may be the only one with keys that were deleted between its reading and the count.
   const during = count.through > through ? current.takenAt : isInSteps ? last.entry.takenAt : undefined;
   const found = { keys, upTo: count.through, during };
@@ -69,7 +69,7 @@ export async function judgeKeys(
   const start = isInSteps ? await keptBackup(context, last, deletion) : undefined;
   const earlier = isInSteps && !start && context.run ? (before.level.fall?.deleted ?? 0) : 0;
   const lacking =
-    earlier > 0 ? `; an undo cannot bring back the first ${groupDigits(earlier)}, whose backup is gone` : "";
+    earlier > 0 ? `; the first ${groupDigits(earlier)} cannot be restored because their backup no longer exists` : "";
   const loss = { code: "messages-lost", text: text + lacking } as const;
   const moments = count.moments ?? (await objectDeletionMoments(context, context.session, info, last.record.through));
   return { level, deletion: { ...found, keys: keys - earlier, moments }, loss, start };

@@ -8,7 +8,7 @@ export function keptText({ finished, parts }: KeptProgress, nameOf = keyOf): str
   const bytes = formatBytes(parts.reduce((sum, one) => sum + one.bytes, 0));
   const kept = [
     ...(first ? [`${bytes} of ${parts.length === 1 ? nameOf(first) : countText(parts.length, "stream")}`] : []),
-    ...(finished > 0 ? [countText(finished, "finished stream")] : []),
+    ...(finished > 0 ? [countText(finished, "completed stream")] : []),
   ];
-  return `kept for the next backup: ${kept.join(", and ")}`;
+  return `progress saved for the next backup: ${kept.join(" and ")}`;
 }

@@ -65,12 +65,12 @@ export async function nameAccounts(sessions: readonly Session[]): Promise<readon
     const account = await accountName(session.api);
     if (named.some((one) => one.account === account)) {
       const message = account
-        ? `two of the users belong to the account ${account}`
-        : "the server does not name the accounts";
+        ? `two of the specified users belong to account ${account}`
+        : "the server does not report account names";
       throw new RelightError("USAGE", message, {
         hint: account
-          ? "Name each account once."
-          : "Back up each account into a repository of its own, or allow the users to publish to $SYS.REQ.USER.INFO (nats-server 2.10).",
+          ? "Specify only one user per account."
+          : "Back up each account to a separate repository, or allow the users to publish to $SYS.REQ.USER.INFO (nats-server 2.10).",
       });
     }
     named.push({ session, account });
@@ -84,7 +84,7 @@ export function missingStreams(
   { accounts, present, done }: Pick<Visited<AccountWork>, "accounts" | "present" | "done">,
   shard?: Shard,
 ): readonly FailedStream[] {
-  const where = accounts.length > 1 ? "none of the accounts has a" : "the account has no";
+  const where = accounts.length > 1 ? " in any account" : "";
   // A name is reported by the shard that would have the stream.
   const isOwn = (name: string): boolean => {
     const cut = name.lastIndexOf("/");
@@ -102,7 +102,7 @@ export function missingStreams(
       // Without a list, a stream that does not respond may still exist.
       if (unlisted !== undefined)
         return { account: unlisted, stream, status: "failed", error: silentStream(stream, undefined) };
-      const message = `${where} stream "${name}"${didYouMean(name, present)}`;
+      const message = `stream "${name}" not found${where}${didYouMean(name, present)}`;
       const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream: name } });
       return { account: owner ?? accounts[0]?.account ?? "", stream, status: "failed", error };
     });
@@ -117,6 +117,6 @@ export const vanishedSince = (
     .filter(({ vanishedAt, isRestart }) => vanishedAt === null && !isRestart)
     .map(({ account, stream }) => {
       const warning = maybeNotLoaded?.has(keyOf({ account, stream })) ? `. ${loadFailureWarning}` : "";
-      const text = `the stream is no longer in the account; its last backup is kept${warning}`;
+      const text = `the stream no longer exists on the server; its last backup was kept${warning}`;
       return { account, stream, code: "vanished", text };
     });

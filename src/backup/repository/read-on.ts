@@ -49,7 +49,7 @@ export async function readOn(
     return { incomplete: (await finishBatch(context, read)) ?? values };
   };
   const { incomplete } = (await unlessTooLarge(readRest())) ?? {
-    incomplete: "writes during the backup may be missing, because they may be too large for a leaf connection",
+    incomplete: "messages published during the backup may be missing (possibly too large for the leaf node connection)",
   };
   const later = sink.taken.above(through);
   if (later.count === 0) return { ...read, incomplete };
@@ -97,7 +97,9 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
     },
   );
   batcher.flush();
-  return hasAll ? undefined : "keys may be missing, because they are overwritten faster than they can be read";
+  return hasAll
+    ? undefined
+    : "keys may be missing from the backup because they were overwritten faster than they could be read";
 }
 
 /** Gets a whole version of every object. Returns what may be missing. */
@@ -110,7 +112,7 @@ async function readObjects(context: StoreContext, read: ReadStream): Promise<str
     if (names.length === 0 && hasCaughtUp) return undefined;
   }
   const which = names.length > 0 ? `: ${shortNameList(names)}` : "";
-  return `objects may be missing, because they are put again faster than they can be read${which}`;
+  return `objects may be missing from the backup because they were overwritten faster than they could be read${which}`;
 }
 
 /** Reads up to the commit of an atomic batch. Returns what is missing. */
@@ -131,7 +133,9 @@ async function finishBatch(context: StoreContext, read: ReadStream): Promise<str
     if (++idle === 5) return undefined;
     await pause(context, 100);
   }
-  return sink.writes.last.isOpen ? "it ends inside an atomic batch, because the publishers never pause" : undefined;
+  return sink.writes.last.isOpen
+    ? "the backup ends in the middle of an atomic batch because publishing never paused"
+    : undefined;
 }
 
 /** Passes messages on up to the next commit. If keys of the batch were overwritten meanwhile, it passes on all. */

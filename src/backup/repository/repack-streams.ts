@@ -55,7 +55,7 @@ export async function repackStreams(options: RepackOptions, entries: readonly St
   const { packs, moves, unread, late, kept } = await planRepack(options, entries, options.turn);
   const left = new Map<StreamEntry, string>([
     ...unread.map((entry) => [entry, "the last backup cannot be read"] as const),
-    ...late.map((entry) => [entry, "more is due than one backup writes again"] as const),
+    ...late.map((entry) => [entry, "the repack limit for a single backup was reached"] as const),
   ]);
   const moved = new Map<string, Moved>();
   const writers: PieceWriter[] = [];
@@ -91,7 +91,7 @@ export async function repackStreams(options: RepackOptions, entries: readonly St
   for (const { entry } of moves.filter((one) => !left.has(one.entry))) {
     const now = moved.get(keyOf(entry))?.entry;
     if (now && (repository.readsMessages || !(await needsOneOf(options, now, packs)))) continue;
-    left.set(entry, "this key cannot read stored messages, and the run did not get them from the server");
+    left.set(entry, "the repository key is write-only, and this backup did not read the messages from the server");
   }
   const bytes = writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   const named = [...left].map(([{ account, stream }, text]) => ({ account, stream, text }));

@@ -5,5 +5,6 @@ import type { Repack } from "./repack-streams.ts";
 /** One sentence for each reason why streams were not repacked. Pure. */
 export const repackWarnings = ({ left }: Repack): readonly string[] =>
   [...Map.groupBy(left, ({ text }) => text)].map(
-    ([text, streams]) => `deleted messages may stay in the packs of ${shortNameList(streams.map(keyOf))}: ${text}`,
+    ([text, streams]) =>
+      `deleted messages may remain in the repository for ${shortNameList(streams.map(keyOf))}: ${text}`,
   );

@@ -24,7 +24,7 @@ type Named = Pick<StreamEntry, "account" | "stream">;
 const accountsAtOnce = 6;
 
 const cutOffHint = (domain: string): string =>
-  `Check the leaf connection of the domain. If it is gone for good, leave it out with ${Flag.exclude} ${shellCommand`${`*@${domain}/*`}`}.`;
+  `Check the domain's leaf node connection. If the domain was removed permanently, skip it with ${Flag.exclude} ${shellCommand`${`*@${domain}/*`}`}.`;
 
 /** The accounts that the system account sees. Each is open only while its streams are read. */
 export class SiteAccounts implements AccountsOfRun {
@@ -119,7 +119,7 @@ export class SiteAccounts implements AccountsOfRun {
       failed: hidden.map((one) => {
         const error = new RelightError(
           "SITE_INCOMPLETE",
-          "the system account sees it, but its account does not list it",
+          "the stream is visible to the system account but is not listed in its own account",
         );
         return { ...one, status: "failed", error };
       }),
@@ -152,9 +152,9 @@ export class SiteAccounts implements AccountsOfRun {
       const streams = all.filter((stream) => isSelected({ account, stream }, selection));
       const error = new RelightError(
         "SITE_INCOMPLETE",
-        'a backup of all accounts takes the "@" in its name for a domain',
+        'the account name contains "@", which an all-accounts backup treats as a domain separator',
         {
-          hint: `Back it up with a user of its own and without ${Flag.allAccounts}, and leave it out here with ${Flag.exclude}.`,
+          hint: `Back up this account separately with its own credentials and without ${Flag.allAccounts}. Skip it in this backup with ${Flag.exclude}.`,
         },
       );
       return streams.length > 0 ? { account, error: this.#unread(account, streams, error) } : [];
@@ -203,7 +203,7 @@ export class SiteAccounts implements AccountsOfRun {
     const { domain } = splitIdentity(identity);
     const isCutOff =
       isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity) && domain !== null;
-    const why = isCutOff ? `the domain ${domain} does not answer` : error.message;
+    const why = isCutOff ? `JetStream domain ${domain} did not respond` : error.message;
     const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
       cause: error,

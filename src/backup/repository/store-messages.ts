@@ -116,7 +116,7 @@ export async function readStream(context: StoreContext, first: SeenStream, readi
   if (!missing?.count) return read;
   const [lacking] = sequenceDifference(missing, "missing");
   const stream = info.config.name;
-  const message = `the leader of "${stream}" counts messages that it does not deliver; ${lacking}`;
+  const message = `the leader of "${stream}" reports messages that it did not deliver; ${lacking}`;
   throw new RelightError("SNAPSHOT_INCOMPLETE", message, { context: { stream } });
 }
 

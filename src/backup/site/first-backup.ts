@@ -60,12 +60,12 @@ export async function mayHaveMoved(
 }
 
 export const newSiteText = ({ name, servers, others }: NewSite): string =>
-  `This is the first backup of a new site, ${name}.\nIt is ${servers}.\nIts backups are kept apart from those of ${shortNameList(others)}`;
+  `First backup of new site ${name} (${servers}).\nIts backups are stored separately from the backups of ${shortNameList(others)}`;
 
 export const newSiteHint = ({ formerSite }: NewSite): Hint | undefined =>
   formerSite === undefined
     ? undefined
-    : hintWith`Only if these servers have replaced ${formerSite}: ${suggested`relight site move ${formerSite}`}`;
+    : hintWith`If these servers have replaced site ${formerSite}, record the move: ${suggested`relight site move ${formerSite}`}`;
 
 /** Set if the servers have taken a site over at another address. Its `latest` is theirs from now on. Pure. */
 export function movedText({
@@ -75,15 +75,15 @@ export function movedText({
 }: Found & { readonly before: KnownSite | undefined }): string | undefined {
   if (before === undefined || before.movedAt === site.movedAt) return undefined;
   const former = currentServers(before);
-  return `Site ${site.name} is now ${serversText(servers)}.\nIt was ${serversText(former)}.\nIf those servers are still the site, back them up now, and Relight asks which one is`;
+  return `Site ${site.name} has moved to ${serversText(servers)}.\nPrevious location: ${serversText(former)}.\nIf the previous servers are still in use, back them up now. Relight will then ask which servers belong to the site`;
 }
 
 /** For a command that needs backups of the servers. */
 export const noBackupsOf = (news: NewSite): RelightError =>
   new RelightError(
     "SITE_MISMATCH",
-    `the repository has backups of ${shortNameList(news.others)}, and none of ${news.servers}`,
+    `no backups found for ${news.servers}; the repository contains backups of ${shortNameList(news.others)}`,
     {
-      hint: hintWith`Check the address and the repository.${news.formerSite ? " " : ""}${newSiteHint(news) ?? ""}`,
+      hint: hintWith`Check the server URL and the repository location.${news.formerSite ? " " : ""}${newSiteHint(news) ?? ""}`,
     },
   );

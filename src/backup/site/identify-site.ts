@@ -64,7 +64,7 @@ export async function identifySite(
 ): Promise<FoundSite> {
   await using live = new LiveSite(context, source);
   const { servers } = live;
-  if (servers.length === 0) throw new RelightError("CONNECTION_LOST", "the connection to the server is lost");
+  if (servers.length === 0) throw new RelightError("CONNECTION_LOST", "lost the connection to the NATS server");
   const { name, preferred, purpose = "backup" } = request;
   const found = withSites(repository, async (sites) => {
     const matcher = new SiteMatcher(context, repository, live);

@@ -51,7 +51,7 @@ export async function placeServers(search: Search): Promise<Placement> {
   if (tied.length > 0 && (name !== undefined || search.purpose === "agent")) return { name };
   if (match && tied.length > 0) {
     const all = [match, ...tied].map(({ site }) => site);
-    throw unclearSite(`these servers may be any of the sites ${nameList(all.map((site) => site.name))}`, all);
+    throw unclearSite(`these servers match more than one site: ${nameList(all.map((site) => site.name))}`, all);
   }
   if (name !== undefined) return await withNewName(search, name, match);
   if (!match) return {};
@@ -103,25 +103,29 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
   const other = !tied && best?.kind === "site" && best.site.number !== named.number ? best : undefined;
   if (other && claimOf(sites, other.site)?.other?.id === named.id) {
     if (search.purpose === "restore")
-      throw mismatch(named, servers, `it is site ${other.site.name} until somebody decides`);
+      throw mismatch(
+        named,
+        servers,
+        `the servers belong to site ${other.site.name} until the site conflict is resolved`,
+      );
     return { own: other };
   }
   const vacant = other && !other.site.isNamed && !(await hasBackups(search.repository, other.site)) ? other : undefined;
   const isRefreshed = other && (await mayBeRestartedCopy({ ...search, sites: [named] }, other));
   if (other && !vacant && !isRefreshed && isSurely(other, named, servers)) {
-    throw mismatch(named, servers, `it is site ${other.site.name}`, other.site);
+    throw mismatch(named, servers, `the servers belong to site ${other.site.name}`, other.site);
   }
   const isRestored = vacant?.site.restoredFrom?.includes(named.number);
   const match = await matcher.judge(named, { isNamed: true, isRestored });
-  if (named.ended || match.kind === "left") throw mismatch(named, servers, "that site has moved away from there");
+  if (named.ended || match.kind === "left") throw mismatch(named, servers, "the site has moved to other servers");
   // A host that was built again has the name in its old cron job, and is still at the other site's address.
   const isElsewhere =
     other && !vacant && !shareAddress(serversOf(named), servers) && shareAddress(serversOf(other.site), servers);
   if (isElsewhere && !(match.kinship && isRelated(match.kinship)))
-    throw mismatch(named, servers, `it is site ${other.site.name}`, other.site);
+    throw mismatch(named, servers, `the servers belong to site ${other.site.name}`, other.site);
   const placement = await succeeding(search, match, vacant);
   if (placement.claim && search.purpose === "restore")
-    throw mismatch(named, servers, "other servers claim to be that site");
+    throw mismatch(named, servers, "other servers also identify as this site");
   return placement.claim ? placement : { ...placement, name: named.name };
 }
 
@@ -181,13 +185,13 @@ async function withNewName(search: Search, name: string, match: Match | undefine
 }
 
 const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string, found?: KnownSite): RelightError =>
-  new RelightError("SITE_MISMATCH", `${serversText(live)} is not site ${site.name}: ${why}`, {
+  new RelightError("SITE_MISMATCH", `${serversText(live)} does not match site ${site.name}: ${why}`, {
     context: { site: site.name },
-    hint: hintWith`${found ? `Check the address, or say ${Flag.site} ${found.name}. Only "site rename" changes a name` : "Check the address, and the name of the site"}. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
+    hint: hintWith`${found ? `Check the server URL, or pass ${Flag.site} ${found.name}. Use "site rename" to rename a site` : "Check the server URL and the site name"}. If site ${site.name} has moved to these servers, record the move: ${suggested`relight site move ${site.name}`}`,
   });
 
 const otherName = (site: KnownSite, live: readonly SeenServer[], name: string): RelightError =>
-  new RelightError("SITE_MISMATCH", `${serversText(live)} is site ${site.name}, and not ${name}`, {
+  new RelightError("SITE_MISMATCH", `${serversText(live)} belongs to site ${site.name}, not ${name}`, {
     context: { site: name, found: site.name },
-    hint: hintWith`Check the address and the name. To give the site that name: ${suggested`relight site rename ${site.name} ${name}`}`,
+    hint: hintWith`Check the server URL and the site name. To rename the site: ${suggested`relight site rename ${site.name} ${name}`}`,
   });

@@ -23,6 +23,6 @@ export async function stayWithSite(
   const message =
     site.number === own.number
       ? `site ${own.name} has moved to ${serversText(servers)}`
-      : `${serversText(servers)} is site ${site.name}, and not ${site.name === own.name ? "the earlier site of that name" : own.name}`;
+      : `${serversText(servers)} belongs to site ${site.name}, not ${site.name === own.name ? "the earlier site with the same name" : own.name}`;
   throw new RelightError("SITE_CHANGED", message, { context: { site: site.name } });
 }

@@ -62,7 +62,7 @@ export async function backupStream(session: Session, options: StreamBackupOption
   await writeDurably(join(staged.path, backupJsonName), backupJson);
   // Read the file back to be sure that it was written correctly.
   if ((await readFile(join(staged.path, backupJsonName), "utf8")) !== backupJson) {
-    throw new RelightError("FILE_SYSTEM", `${backupJsonName} was changed while it was written`);
+    throw new RelightError("FILE_SYSTEM", `${backupJsonName} was modified while being written`);
   }
   await writeDurably(join(staged.path, manifestName), formatManifest(manifest));
   signal?.throwIfAborted();
@@ -83,10 +83,10 @@ function refuseLargeSequences({ config, state }: StreamInfo): void {
   if (Number.isSafeInteger(state.last_seq) && Number.isSafeInteger(state.first_seq)) return;
   throw new RelightError(
     "SNAPSHOT_UNSUPPORTED",
-    `"${config.name}" has sequences of 2^53 or more, which Relight cannot read`,
+    `stream "${config.name}" has sequence numbers of 2^53 or higher, which are not supported`,
     {
       context: { stream: config.name },
-      hint: "Back it up (nats backup stream) and restore it with the nats CLI.",
+      hint: "Use the nats CLI to back up and restore this stream (nats backup stream).",
     },
   );
 }

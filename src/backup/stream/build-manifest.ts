@@ -28,18 +28,18 @@ export function buildManifest(input: ManifestInput): Manifest {
   for (const consumer of input.consumersRequested ? consumers : []) {
     if (consumer.archived === "absent") {
       input.notes.push(
-        `consumer "${consumer.name}" is not in the archive (kept in memory, or on another node); its configuration ` +
-          `and position are in the manifest${isLasting(consumer.config) ? ". Relight restores this consumer, but the nats CLI does not" : ""}`,
+        `consumer "${consumer.name}" is not in the archive (stored in memory or on another server); its configuration ` +
+          `and position were saved in the manifest${isLasting(consumer.config) ? ". Relight can restore this consumer, but the nats CLI cannot" : ""}`,
       );
     } else if (consumer.archived === "behind") {
       input.notes.push(
-        `consumer "${consumer.name}" is behind its leader in the archive; a restore delivers some messages again`,
+        `the archived state of consumer "${consumer.name}" lags behind its leader; some messages will be redelivered after a restore`,
       );
     }
   }
   if (input.consumers.unlisted) {
     input.notes.push(
-      `the meta group has no leader, so consumers could not be listed: the archive has those of the stream's leader (${report.consumers.length})`,
+      `cannot list consumers (no meta leader); the archive contains only the consumers on the stream leader (${report.consumers.length})`,
     );
   }
   input.notes.push(...missingConsumers(input.consumers));
@@ -80,10 +80,10 @@ export function buildManifest(input: ManifestInput): Manifest {
 
 function checksPassed({ received, verdict }: ManifestInput): string[] {
   const { report } = received.checked;
-  const checks = ["read back from disk and decoded to the end", "CRC-32C of every S2 block"];
+  const checks = ["archive read back from disk and fully decoded", "CRC-32C of every S2 block"];
   if (report.format === "v1") {
     checks.push(`HighwayHash of ${report.records.total} records`, "checksums of stream and consumer configurations");
-    if (report.index === "index.db") checks.push("every block that index.db names is present");
+    if (report.index === "index.db") checks.push("all blocks listed in index.db are present");
   } else {
     checks.push("end-of-archive marker");
   }

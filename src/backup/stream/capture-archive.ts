@@ -22,6 +22,7 @@ import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { clockOf, currentDate } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
+import { countText } from "../../text/text.ts";
 import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
 
 export interface CaptureArchiveOptions extends ReceiveOptions {
@@ -84,7 +85,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
       clock: options.clock,
     });
     if (captured.methods.includes("direct-get") && writer.messages > state.messages) {
-      const message = `a replica or a mirror returned messages of "${stream}" that its leader no longer has`;
+      const message = `a replica or a mirror returned messages that no longer exist on the leader of "${stream}"`;
       throw new RelightError("SNAPSHOT_INCOMPLETE", message, { context: { stream } });
     }
     await writer.finish([capturedState(state, writer, consumers.length), ...consumers]);
@@ -94,20 +95,19 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
     check.available(file.bytes);
     const checked = await check.finish();
     if (checked.bytes !== file.bytes) {
-      throw new RelightError("FILE_SYSTEM", `${file.bytes} bytes were written, ${checked.bytes} read back`);
+      throw new RelightError("FILE_SYSTEM", `wrote ${file.bytes} bytes but read back ${checked.bytes}`);
     }
     const fileName = options.fileName("v2");
     await rename(partial, join(options.path, fileName)).catch(fileSystemFailure(`cannot rename ${partial}`));
     done = true;
-    const { why = `because nats-server ${api.serverVersion.text} cannot make a snapshot of a stream in memory` } =
-      options;
+    const { why = `because nats-server ${api.serverVersion.text} cannot snapshot in-memory streams` } = options;
     return {
       fileName,
       config: withoutServersMetadata(info.config),
       state,
       checked,
       notes: captureNotes(captured, { began, ended: currentDate(options) }, consumerInfos, why),
-      checks: captured.methods.includes("consumer") ? ["deliveries numbered without a gap"] : [],
+      checks: captured.methods.includes("consumer") ? ["no gaps in delivery sequence numbers"] : [],
     };
   } finally {
     stopReporting?.();
@@ -126,13 +126,13 @@ function captureNotes(
 ): string[] {
   const seconds = ((ended.getTime() - began.getTime()) / 1000).toFixed(1);
   const notes = [
-    `captured message by message (${captured.methods.join(", ") || "no messages"}), ${why}: messages after ${began.toISOString()} are not included; deletes and acks are ` +
-      `exact to within the ${seconds} s that this took`,
+    `read message by message (${captured.methods.join(", ") || "no messages"}) ${why}. Messages published after ${began.toISOString()} are not included. ` +
+      `Deletes and acks are accurate to within ${seconds} s`,
     ...rolledBackNotes(consumerInfos),
   ];
   if (captured.interruptions.length > 0) {
     notes.push(
-      `reading was interrupted ${captured.interruptions.length} times and continued: ${captured.interruptions.join("; ")}`,
+      `resumed reading after ${countText(captured.interruptions.length, "interruption")}: ${captured.interruptions.join("; ")}`,
     );
   }
   return notes;

@@ -42,16 +42,16 @@ export function judgeBackup(evidence: BackupEvidence): BackupVerdict {
   const lastAtStart = state.last_seq;
   const upToStart = report.live.ranges.countUpTo(lastAtStart);
   if (after === undefined) {
-    problems.push("the stream was deleted while the backup ran");
+    problems.push("the stream was deleted during the backup");
     return { complete: false, problems, notes, required: state.messages, found: upToStart };
   }
   if (before.created !== after.created) {
-    problems.push("the stream was deleted and created again while the backup ran");
+    problems.push("the stream was deleted and recreated during the backup");
   }
   if (before.state.last_seq > lastAtStart) {
     notes.push(
       `the stream had reached sequence ${before.state.last_seq}, but its snapshot ends at ${lastAtStart}: ` +
-        "the server assigns those sequences a second time",
+        "the server will reuse the sequence numbers in between",
     );
   }
   const arrived = Math.max(0, after.state.last_seq - lastAtStart);
@@ -62,24 +62,26 @@ export function judgeBackup(evidence: BackupEvidence): BackupVerdict {
     const deleted = after.state.last_seq - after.state.first_seq + 1 - after.state.messages;
     const missing = deleted === 0 ? `; missing: ${gaps(report.live.ranges, firstAtEnd, lastAtStart)}` : "";
     problems.push(
-      `the archive has ${found} messages, but at least ${required} were in the stream during the whole backup ` +
+      `expected at least ${countText(required, "message")} in the archive but found ${found} ` +
         `(sequences ${firstAtEnd} to ${lastAtStart})${missing}`,
     );
   }
   if (upToStart > state.messages) {
-    notes.push(`the archive holds ${upToStart - state.messages} messages that the server did not count at the start`);
+    notes.push(
+      `the archive contains ${countText(upToStart - state.messages, "more message")} than the server reported at the start of the backup`,
+    );
   }
   if (upToStart < state.messages && arrived > 0 && overwritesMessages(before.config)) {
     notes.push(
-      `${countText(state.messages - upToStart, "message")} left the stream before the server copied them, so keys or objects may be missing; ` +
-        "relight backup also reads their new values",
+      `keys or objects may be missing (${countText(state.messages - upToStart, "message")} removed during the snapshot); ` +
+        "use relight backup, which also reads the updated values",
     );
   }
   if (report.lastSequence < lastAtStart) {
-    problems.push(`the archive ends at sequence ${report.lastSequence}, but the stream at ${lastAtStart}`);
+    problems.push(`the archive ends at sequence ${report.lastSequence}, but the stream ends at ${lastAtStart}`);
   }
   const beyond = report.live.messages - upToStart;
-  if (beyond > 0) notes.push(`${beyond} messages that arrived during the backup are included`);
+  if (beyond > 0) notes.push(`includes ${countText(beyond, "message")} published during the backup`);
   return { complete: problems.length === 0, problems, notes, required, found };
 }
 

@@ -46,9 +46,9 @@ export function missingConsumers({ missing, offline = {} }: Omit<ListedConsumers
   const reasons = new Set(missing.map((name) => offline[name]));
   return [...reasons].map((reason) => {
     const names = missing.filter((name) => offline[name] === reason).map((name) => `"${name}"`);
-    const [who, does] = names.length === 1 ? ["consumer", "does"] : ["consumers", "do"];
+    const [who, was] = names.length === 1 ? ["consumer", "was"] : ["consumers", "were"];
     const why = reason === undefined ? "" : `: ${reason}`;
-    return `${who} ${nameList(names)} ${does} not answer and ${does === "does" ? "is" : "are"} not in the backup${why}`;
+    return `${who} ${nameList(names)} did not respond and ${was} not backed up${why}`;
   });
 }
 

@@ -114,7 +114,7 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
     const end = await snapshot.ended;
     report();
     if (arrived !== end.bytes || checked.bytes !== file.bytes) {
-      throw new RelightError("FILE_SYSTEM", `${end.bytes} bytes were received, but ${checked.bytes} were read back`);
+      throw new RelightError("FILE_SYSTEM", `received ${end.bytes} bytes but read back ${checked.bytes}`);
     }
     const fileName = options.fileName(checked.report.format);
     await rename(partial, join(options.path, fileName)).catch(fileSystemFailure(`cannot rename ${partial}`));
@@ -140,6 +140,6 @@ function damagedOnArrival(stream: string, error: unknown): unknown {
   return new RelightError("SNAPSHOT_INCOMPLETE", `the snapshot of "${stream}" is incomplete: ${error.message}`, {
     cause: error,
     context: { ...error.context, stream },
-    hint: "If this happens again, the server's own copy is damaged: make another replica the leader and try again.",
+    hint: "If the error persists, the stream data on the server is damaged. Make another replica the leader and retry.",
   });
 }

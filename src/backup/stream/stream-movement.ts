@@ -15,21 +15,21 @@ export interface StreamMovement {
 export function streamMovements(before: StreamInfo, after: StreamInfo): StreamMovement[] {
   const movements: StreamMovement[] = [];
   if (before.created !== after.created) {
-    movements.push({ kind: "recreated", text: `the stream was deleted and created again (${after.created})` });
+    movements.push({ kind: "recreated", text: `the stream was deleted and recreated (${after.created})` });
     return movements;
   }
   const fields = differingFields(comparedStream(before.config), comparedStream(after.config));
   if (fields.length > 0) {
-    movements.push({ kind: "configuration", text: `the configuration was changed: ${fields.join(", ")}` });
+    movements.push({ kind: "configuration", text: `the stream configuration changed: ${fields.join(", ")}` });
   }
   if (after.state.last_seq < before.state.last_seq) {
     movements.push({
       kind: "went-back",
-      text: `the last sequence went back from ${before.state.last_seq} to ${after.state.last_seq}`,
+      text: `the last sequence dropped from ${before.state.last_seq} to ${after.state.last_seq}`,
     });
   }
   const published = Math.max(0, after.state.last_seq - before.state.last_seq);
-  if (published > 0) movements.push({ kind: "published", text: `${countText(published, "message")} arrived` });
+  if (published > 0) movements.push({ kind: "published", text: `${countText(published, "message")} published` });
   const removed = before.state.messages + published - after.state.messages;
   if (removed > 0) {
     const everything = after.state.messages === 0 && before.state.messages > 0;

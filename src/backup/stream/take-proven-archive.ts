@@ -33,8 +33,8 @@ const retryableErrors = ["SNAPSHOT_STALLED", "SNAPSHOT_INCOMPLETE", "SOURCE_CHAN
 
 /** nats-server 2.15 leaves unreadable messages out of a snapshot, and reports success. */
 const unreadableHint =
-  "The stream did not change meanwhile. If this happens again, the server cannot read the missing messages: its own copy is damaged. " +
-  "Make another replica the leader and try again.";
+  "The stream did not change during the backup. If the error persists, the stream data on the server is damaged. " +
+  "Make another replica the leader and retry.";
 
 /** Errors of a server that is just restarting. They end a backup only at the first attempt. */
 const restartErrors = ["STREAM_OFFLINE", "TIMEOUT", "JETSTREAM_UNAVAILABLE"] as const;
@@ -217,7 +217,7 @@ async function explain(session: Session, before: StreamInfo, error: unknown): Pr
     return error;
   }
   if (!now) {
-    return new RelightError("STREAM_NOT_FOUND", `stream "${stream}" was deleted while its backup ran`, {
+    return new RelightError("STREAM_NOT_FOUND", `stream "${stream}" was deleted during the backup`, {
       cause: error,
     });
   }
@@ -225,12 +225,8 @@ async function explain(session: Session, before: StreamInfo, error: unknown): Pr
   const gaveUp = error.code === "SNAPSHOT_FAILED" && error.context.status !== undefined;
   const moved = now.created !== before.created || now.state.first_seq > before.state.first_seq;
   if (!gaveUp || !moved) return error;
-  return new RelightError(
-    "SNAPSHOT_INCOMPLETE",
-    `messages were removed while the server copied them: ${error.message}`,
-    {
-      cause: error,
-      context: error.context,
-    },
-  );
+  return new RelightError("SNAPSHOT_INCOMPLETE", `messages were removed during the snapshot: ${error.message}`, {
+    cause: error,
+    context: error.context,
+  });
 }

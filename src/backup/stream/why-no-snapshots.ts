@@ -15,12 +15,12 @@ export function whyNoSnapshots(
   if (!isRelightError(error)) return undefined;
   // During an upgrade, the connected server may support snapshots of streams in memory, but the stream's leader may not.
   if (config.storage === "memory" && error.code === "SNAPSHOT_UNSUPPORTED" && !error.context.maxPayload) {
-    return `because its leader is older than nats-server ${version.text} and cannot make a snapshot of a stream in memory`;
+    return `because the stream leader is older than nats-server ${version.text} and cannot snapshot in-memory streams`;
   }
   if (error.code === "ARCHIVE_UNSUPPORTED")
-    return "because the server's snapshots have a format that is newer than this Relight";
+    return "because this version of Relight does not support the server's snapshot format";
   // A format can change in ways that look like damage.
   return isNewerThanKnown(version) && isRelightError(error.cause, "ARCHIVE_DAMAGED")
-    ? `because Relight cannot read the snapshot of nats-server ${version.text}, which is newer than this Relight`
+    ? `because this version of Relight cannot read snapshots from the newer nats-server ${version.text}`
     : undefined;
 }

@@ -25,21 +25,21 @@ export function registerAccountBackup(parent: Command): void {
   const command = parent
     .command("backup")
     .argument("<dir>", "", localDirectory)
-    .summary("back up every stream of the account")
+    .summary("back up all streams in an account to a directory")
     .description(
-      "Backs up every stream of the account, several at a time, and proves each backup as `relight stream backup` does. A stream\n" +
-        "that fails does not stop the others, and keeps its older backup.",
+      "Backs up all streams in the account in parallel, and verifies each backup like `relight stream backup`. If a stream\n" +
+        "fails, its previous backup is kept and the other streams continue.",
     )
     .addOption(flagOption("layout"))
     .addOption(flagOption("data"))
     .addOption(flagOption("noConsumers"))
-    .addOption(flagOption("check", "let the server check its stores first; can take long without progress"))
+    .addOption(flagOption("check", "check stream data on the server first (can be slow; shows no progress)"))
     .addOption(flagOption("chunkSize"))
-    .addOption(flagOption("windowSize", "how much the server may send ahead, e.g. 4M"))
-    .addOption(flagOption("parallel", "streams at a time (default 3, and 16 small ones)"))
+    .addOption(flagOption("windowSize", "maximum unacknowledged data in flight, e.g. 4M"))
+    .addOption(flagOption("parallel", "number of streams to back up in parallel (default: 3, or 16 small streams)"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
-    .addOption(flagOption("force", "replace existing backups in the directory, each once its new one is proven"))
+    .addOption(flagOption("force", "overwrite each existing backup after its replacement is verified"))
     .addOption(flagOption("allowEmpty"))
     .addHelpText(
       "after",
@@ -47,7 +47,7 @@ export function registerAccountBackup(parent: Command): void {
         "  relight account backup ./all\n" +
         "  relight account backup ./all --force --json\n" +
         "  relight account backup ./config --layout config --data\n" +
-        "\nExit codes: 0 all backed up and proven, 3 some failed or are incomplete, 1 all failed, 14 server unreachable, 130 cancelled.\n",
+        "\nExit codes: 0 all backed up and verified, 3 partial failure or incomplete backup, 1 all failed, 14 server unreachable, 130 cancelled.\n",
     );
   addConnectionOptions(command).action((directory: string, flags: Flags) => {
     // The other layout finds out itself whether a stream is large enough for it.
@@ -72,8 +72,8 @@ export function registerAccountBackup(parent: Command): void {
 
 function validate(flags: Flags): void {
   if (!flags.data || flags.layout === "config") return;
-  throw new RelightError("USAGE", `${Flag.data} needs ${Flag.layout} config`, {
-    hint: "The directories layout always has the data.",
+  throw new RelightError("USAGE", `${Flag.data} requires ${Flag.layout} config`, {
+    hint: `Omit ${Flag.data}. The directories layout always includes message data.`,
   });
 }
 

@@ -58,10 +58,10 @@ export function registerRepositoryBackup(parent: Command): void {
     parent
       .command("backup")
       .argument("[streams...]", "", streamToBackUp)
-      .summary("back up streams into a repository: only what changed")
+      .summary("create an incremental backup of streams in a repository")
       .description(
-        "Backs up the account's streams, or the named ones, into a repository. It reads and stores only what changed since\n" +
-          "the last backup. It reports streams that are gone, were created anew, went back or lost messages.",
+        "Backs up all streams in the account, or the specified streams, to a repository. Only changes since the last backup\n" +
+          "are read and stored. Streams that were deleted, recreated or rolled back, or that lost messages, are reported as data loss.",
       ),
   )
     .addOption(flagOption("exclude"))
@@ -75,7 +75,7 @@ export function registerRepositoryBackup(parent: Command): void {
     .addOption(flagOption("follow").conflicts(["dryRun", "failUntilReleased"]))
     .addOption(flagOption("snapshotEvery"))
     .addOption(flagOption("noAuditEvents"))
-    .addOption(dryRunOption("list the changed streams and estimate the new data; store nothing"))
+    .addOption(dryRunOption("list changed streams and estimate the new data, without backing up"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
     .addHelpText(
@@ -86,18 +86,18 @@ export function registerRepositoryBackup(parent: Command): void {
         "  relight backup --follow -r /backups/nats\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
         "  relight backup --all-accounts --system-creds sys.creds --signing-keys ./keys\n" +
-        "\nExit codes: 0 all backed up, 3 some failed or were not repacked, 1 all failed, 16 a stream has lost data or two\n" +
-        "sets of servers claim the site, 14 server unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
+        "\nExit codes: 0 all backed up, 3 some failed or were not repacked, 1 all failed, 16 data loss detected or\n" +
+        "site conflict, 14 server unreachable, 12 wrong password, 10 repository not found, 130 cancelled.\n",
     );
   addSiteOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
     keepHeapSmall();
     const validate = (): void => {
       checkSiteFlags(command, { isWhole: streams.length === 0 });
       if (command.getOptionValueSource("auditEvents") === "cli" && !flags.follow)
-        throw new RelightError("USAGE", `${Flag.noAuditEvents} needs ${Flag.follow}`);
+        throw new RelightError("USAGE", `${Flag.noAuditEvents} requires ${Flag.follow}`);
       if (command.getOptionValueSource("snapshotEvery") !== "cli") return;
-      if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} needs ${Flag.follow}`);
-      if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} cannot be less than 1s`);
+      if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} requires ${Flag.follow}`);
+      if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} must be at least 1s`);
     };
     const { exclude, allowEmpty, expectPurges, expectDeletions, shard } = flags;
     const selection = {
@@ -192,7 +192,7 @@ const following = (
   selection: Selection,
   flags: Flags,
 ): CommandDefinition<RepositoryBackup, FollowEvent | FollowedSnapshot> => ({
-  stopping: "storing the last changes",
+  stopping: "saving the latest changes",
   storesAtStop: true,
   call: async ({ command, signal, clock, onEvent, use }) => {
     const loading = Promise.all([
@@ -239,7 +239,7 @@ const following = (
         });
       } catch (error) {
         if (!isRelightError(error, "SITE_CHANGED") || signal.aborted) throw error;
-        printMessage(`${error.message}, so following begins anew.\n`);
+        printMessage(`${error.message}; restarting continuous backup.\n`);
         await clock.sleep(1_000, signal);
       }
     }

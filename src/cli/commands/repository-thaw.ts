@@ -19,19 +19,19 @@ export function registerThaw(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("thaw")
-      .summary("make archived backups readable, as from Glacier")
+      .summary("retrieve backups from an archive tier such as S3 Glacier")
       .description(
-        "Asks the store to make objects readable that it has moved to an archive tier. That takes hours, and the provider\n" +
-          "charges for it. The command does not wait: run it again to see how far the store is.",
+        "Requests retrieval of objects that were moved to an archive storage tier. Retrieval takes hours, and the provider\n" +
+          "charges for it. The command returns immediately. Rerun it to check progress.",
       )
       .argument(
         "[snapshot]",
-        "thaw only what this snapshot or time needs; default: everything, which needs no key",
+        "thaw only the data for this snapshot or point in time (default: all data, which requires no key)",
         snapshotName,
       ),
   )
     .addOption(flagOption("days"))
-    .addOption(dryRunOption("say how much would be thawed; change nothing"))
+    .addOption(dryRunOption("show how much data would be thawed, without thawing it"))
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText("after", examples("thaw -r s3://backups/nats --dry-run", "thaw latest -r s3://backups/nats --days 3"));
@@ -54,13 +54,13 @@ export function registerThaw(parent: Command): void {
       renderer: {
         text: ({ ready, begun, thawing }) => {
           if (ready) {
-            printText("Nothing waits to be thawed. The backups can be read.\n");
+            printText("Nothing to thaw. The backups are readable.\n");
             return;
           }
           printText(
-            `${dryRun ? "Would thaw" : "Began to thaw"}: ${sizeOf(begun)}\nStill thawing: ${sizeOf(thawing)}\n`,
+            `${dryRun ? "Would thaw" : "Started thawing"}: ${sizeOf(begun)}\nStill thawing: ${sizeOf(thawing)}\n`,
           );
-          if (!dryRun) printText("A thaw takes hours. Run this command again to see whether it has ended.\n");
+          if (!dryRun) printText("Thawing takes hours. Rerun this command to check progress.\n");
         },
         json: (thaw, exitCode) => printSummary("thaw", exitCode, { dry_run: dryRun, ...thaw }),
       },

@@ -27,26 +27,26 @@ export function registerStreamBackup(parent: Command): void {
     .command("backup")
     .argument("<stream>", "", streamName)
     .argument("<dir>", "", localDirectory)
-    .summary("back up one stream into a directory")
+    .summary("back up a stream to a directory")
     .description(
-      "Backs up one stream into a directory, which `nats stream restore` accepts too. The backup is proven while it arrives: the\n" +
-        "archive is decoded to its end, every checksum is verified, and the sequences are compared with the stream's. The\n" +
-        "directory appears only when all of that has passed.",
+      "Backs up a stream to a directory, in a format that `nats stream restore` also accepts. The backup is verified as it\n" +
+        "downloads: the archive is fully decoded, all checksums are checked, and sequence numbers are compared with the stream.\n" +
+        "The directory is created only if verification succeeds.",
     )
     .addOption(flagOption("noConsumers"))
-    .addOption(flagOption("check", "let the server check its store first; can take long without progress"))
+    .addOption(flagOption("check", "check stream data on the server first (can be slow; shows no progress)"))
     .addOption(flagOption("chunkSize"))
     .addOption(flagOption("windowSize"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
-    .addOption(flagOption("force", "replace an existing backup in the directory once the new one is proven"))
+    .addOption(flagOption("force", "overwrite an existing backup after the new backup is verified"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
         "  relight stream backup ORDERS ./backups/orders-monday\n" +
         "  relight stream backup ORDERS ./orders --context prod --no-consumers\n" +
         "  relight stream backup ORDERS ./orders --force --json | tail -1 | jq .ok\n" +
-        "\nExit codes: 0 backed up and proven, 3 incomplete, 1 failed, 14 server or stream unreachable, 130 cancelled.\n",
+        "\nExit codes: 0 backed up and verified, 3 incomplete, 1 failed, 14 server or stream unreachable, 130 cancelled.\n",
     );
   addConnectionOptions(command).action((stream: string, directory: string, flags: BackupFlags) => {
     const { consumers, check, chunkSize, windowSize, force } = flags;

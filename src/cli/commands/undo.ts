@@ -44,37 +44,37 @@ interface Flags extends RepositoryFlags {
 export function registerUndo(parent: Command): void {
   const command = addRepositoryOptions(
     addChoiceOptions(parent.command("undo"), flagsOfRestores, {
-      liftMaxAge: "remove the stream's max_age, so that old messages can come back",
-      liftInactiveThreshold: "remove the inactive_threshold of durable consumers in a swap",
+      liftMaxAge: "remove the stream's max_age, so that expired messages can be restored",
+      liftInactiveThreshold: "remove the inactive_threshold from durable consumers during a swap",
       safetyDir:
-        "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
+        "directory for the safety backup if the repository is not writable (default with --as-of: the current directory)",
     })
       .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
-      .summary("bring back what a stream has lost, and keep what came since")
+      .summary("restore a stream's lost messages and keep newer messages")
       .description(
-        "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. It shows a plan, and asks\n" +
-          "before it changes a stream that exists or may have failed to load. Without a stream, it lists the accidents\n" +
-          "that it can undo.\n\n" +
-          "It deletes the stream and builds it again, so that old messages keep their sequences and times. Publishers get\n" +
-          "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
-          "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +
-          "A KV bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
-          "that were overwritten or deleted need --at. With --key alone, it lists their earlier versions and exits with code 3.\n\n" +
-          "With --consumer, it puts a consumer back where it was before it was deleted or created again, or at the time of --at.\n" +
-          "No message is changed. The server resets the consumer if it can, and otherwise the stream is built again.\n" +
+        "Recovers from a stream's most recent data loss: a purge, a deletion or a recreation. Shows a plan, and asks for\n" +
+          "confirmation before changing a stream that exists or may have failed to load. Without a stream name, lists the\n" +
+          "data losses that can be undone.\n\n" +
+          "By default, the stream is deleted and rebuilt (a swap), so restored messages keep their sequence numbers and timestamps.\n" +
+          "During the swap, publishes are rejected and consumers wait. With --append, the lost messages are published to the end\n" +
+          "of the stream instead, with no downtime, and every consumer receives them. Append is the default for a recreated work queue.\n\n" +
+          "KV buckets and object stores stay online: old values are written as new revisions. To revert individual keys that were\n" +
+          "overwritten or deleted, use --at. With --key but no --at, the command lists earlier versions and exits with code 3.\n\n" +
+          "With --consumer, a consumer is restored to its position before it was deleted or recreated, or to its position at --at.\n" +
+          "Messages are not changed. The consumer is reset on the server if possible; otherwise the stream is rebuilt.\n" +
           "If the reset fails, add --no-append to rebuild the stream instead.",
       )
-      .addOption(flagOption("at", "bring back what the stream had at this time; a KV bucket goes back to it"))
+      .addOption(flagOption("at", "restore the messages that existed at this time, or revert a KV bucket to this time"))
       .addOption(flagOption("key"))
       .addOption(flagOption("tail").conflicts(["key", "consumer", "cancel"]))
       .addOption(
         flagOption("consumer").conflicts(["key", "liftMaxAge", "config", "storage", "replicas", "cluster", "tag"]),
       )
       .addOption(flagOption("cancel").conflicts(["at", "key", "consumer", "append", "liftMaxAge"]))
-      .addOption(flagOption("streamConfig", "give the stream this configuration (JSON) in a swap"))
+      .addOption(flagOption("streamConfig", "stream configuration (JSON) to apply during a swap"))
       .addOption(toSiteOption())
       .addOption(yesOption())
-      .addOption(dryRunOption("show the plan; change nothing"))
+      .addOption(dryRunOption("show the plan without making changes"))
       .addOption(progressOption())
       .addOption(jsonLinesOption()),
   ).addHelpText(
@@ -88,8 +88,8 @@ export function registerUndo(parent: Command): void {
       "undo KV_conf --key db.host",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
-      "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
-      "was left out or needs attention, or you have to choose a time with --at, 11 another process changes the stream,\n" +
+      "\nExit codes: 0 success or nothing to undo, 1 failed or rejected, 2 confirmation required but no terminal, 3 incomplete,\n" +
+      "needs attention or requires --at, 11 stream locked by another process,\n" +
       "130 cancelled.\n",
   );
   addSiteOptions(addConnectionOptions(command), "undo").action((stream: string | undefined, flags: Flags) =>
@@ -105,28 +105,28 @@ export function registerUndo(parent: Command): void {
 function checkFlags(stream: string | undefined, { at, key, cancel, consumer, tail, append }: Flags): void {
   if (consumer !== undefined && append) {
     throw new RelightError("USAGE", `${Flag.consumer} cannot be used with ${Flag.append}`, {
-      hint: `Leave out ${Flag.append}.`,
+      hint: `Omit ${Flag.append}.`,
     });
   }
   if (stream === undefined && consumer !== undefined) {
-    throw new RelightError("USAGE", `${Flag.consumer} needs the name of a stream`, {
-      hint: hintWith`See which consumers have lost their positions: ${suggested`relight undo`}`,
+    throw new RelightError("USAGE", `${Flag.consumer} requires a stream name`, {
+      hint: hintWith`List the consumers that lost their position: ${suggested`relight undo`}`,
     });
   }
-  if (stream === undefined && cancel) throw new RelightError("USAGE", `${Flag.cancel} needs the name of a stream`);
+  if (stream === undefined && cancel) throw new RelightError("USAGE", `${Flag.cancel} requires a stream name`);
   if (stream === undefined && tail) {
-    throw new RelightError("USAGE", `${Flag.tail} needs the name of a stream`, {
-      hint: hintWith`For all streams: ${suggested`relight restore latest --if-exists merge --tail`}`,
+    throw new RelightError("USAGE", `${Flag.tail} requires a stream name`, {
+      hint: hintWith`To restore all streams: ${suggested`relight restore latest --if-exists merge --tail`}`,
     });
   }
   if (stream === undefined && at) {
-    throw new RelightError("USAGE", `${Flag.at} needs the name of a stream`, {
-      hint: hintWith`For all streams: ${suggested`relight restore ${at.toISOString()} --if-exists merge`}`,
+    throw new RelightError("USAGE", `${Flag.at} requires a stream name`, {
+      hint: hintWith`To restore all streams: ${suggested`relight restore ${at.toISOString()} --if-exists merge`}`,
     });
   }
   if (stream === undefined && key) {
-    throw new RelightError("USAGE", `${Flag.key} needs the name of a KV bucket or an object store`, {
-      hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
+    throw new RelightError("USAGE", `${Flag.key} requires a KV bucket or object store`, {
+      hint: "Specify the bucket's stream name, such as KV_conf or OBJ_files.",
     });
   }
 }

@@ -4,7 +4,7 @@ import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import type { RelightError } from "../../errors.ts";
 import type { BackupResultJson } from "../../results/backup-result-json.ts";
 import { backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
-import { countText, formatBytes } from "../../text/text.ts";
+import { countText, formatBytes, shortNameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { backupEvents } from "./backup-report.ts";
 import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
@@ -26,14 +26,23 @@ export interface BackedUpAccount {
   readonly vanished: readonly string[];
 }
 
+/** Notes are printed at the end, so that a note that applies to many streams appears once. */
+interface StreamNote {
+  readonly stream: string;
+  readonly text: string;
+}
+
+const maxNames = 10;
+
 export function accountBackupRenderer(directory: string): Renderer<BackedUpAccount, AccountBackupEvent> {
   const events = backupEvents();
   const directories: BackupResultJson[] = [];
+  const notes: StreamNote[] = [];
   return {
     progressOf: (event) => (event.kind === "progress" ? events.progressOf(event) : undefined),
     eventText: (event, screen) => {
-      if (event.kind === "directory") printDirectory(event.result);
-      else if (event.kind === "configuration") printConfiguration(event.result);
+      if (event.kind === "directory") notes.push(...printDirectory(event.result));
+      else if (event.kind === "configuration") notes.push(...printConfiguration(event.result));
       // Streams run side by side, so only the end of each is printed.
       else if (event.kind !== "started") events.eventText(event, screen);
     },
@@ -47,13 +56,21 @@ export function accountBackupRenderer(directory: string): Renderer<BackedUpAccou
       else events.eventJson(event);
     },
     text: ({ total, failed, vanished }) => {
+      for (const [text, shared] of Map.groupBy(notes, (note) => note.text)) {
+        printText(
+          `note    ${shortNameList(
+            shared.map(({ stream }) => stream),
+            maxNames,
+          )}: ${text}\n`,
+        );
+      }
       printVanished(vanished);
       if (total === 0) {
         printMessage("The account has no streams.\n");
         return;
       }
       const done = countText(total - failed, "stream");
-      printText(`${done} backed up into ${directory}${failed > 0 ? `, ${failed} FAILED` : ""}\n`);
+      printText(`Backed up ${done} to ${directory}${failed > 0 ? `, ${failed} FAILED` : ""}\n`);
     },
     json: ({ configurations, vanished }, exitCode) => {
       printVanished(vanished);
@@ -63,27 +80,28 @@ export function accountBackupRenderer(directory: string): Renderer<BackedUpAccou
   };
 }
 
-function printDirectory(result: AccountBackupResult): void {
+function printDirectory(result: AccountBackupResult): readonly StreamNote[] {
   if (result.status === "failed") {
     printFailure(result.stream, result.error);
-    return;
+    return [];
   }
   const { manifest, halfMade } = result.result;
   const { stream, content, archive, times, moved, notes } = manifest;
   printText(
-    `${halfMade ? "HALF  " : "ok    "}  ${stream}: ${countText(content.messages, "message")}, ${formatBytes(archive.bytes)}, ` +
+    `${halfMade ? "PARTIAL" : "ok     "} ${stream}: ${countText(content.messages, "message")}, ${formatBytes(archive.bytes)}, ` +
       `${formatSeconds(times.seconds)}\n`,
   );
-  for (const text of [...moved, ...notes]) printText(`          ${text}\n`);
+  for (const text of moved) printText(`          ${text}\n`);
+  return notes.map((text) => ({ stream, text }));
 }
 
-function printConfiguration(result: ConfigurationBackupResult): void {
+function printConfiguration(result: ConfigurationBackupResult): readonly StreamNote[] {
   if (result.status === "failed") {
     printFailure(result.stream, result.error);
-    return;
+    return [];
   }
   printText(`ok      ${result.stream}: ${result.files.join(", ")}\n`);
-  for (const note of result.notes) printText(`          ${note}\n`);
+  return result.notes.map((text) => ({ stream: result.stream, text }));
 }
 
 function printFailure(stream: string, error: RelightError): void {
@@ -92,5 +110,5 @@ function printFailure(stream: string, error: RelightError): void {
 
 function printVanished(streams: readonly string[]): void {
   if (streams.length === 0) return;
-  printMessage(`Kept older backups of streams that the account no longer has: ${streams.join(", ")}\n`);
+  printMessage(`Kept older backups of streams that no longer exist: ${streams.join(", ")}\n`);
 }

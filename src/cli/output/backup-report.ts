@@ -18,10 +18,10 @@ export const backupEvents = (): Required<
   eventText: (event) => {
     if (event.kind === "started") {
       printMessage(
-        `Starting backup of Stream "${event.stream}" with ${countText(event.messages, "message")}, ${formatBytes(event.bytes)}\n`,
+        `Backing up stream "${event.stream}" (${countText(event.messages, "message")}, ${formatBytes(event.bytes)})\n`,
       );
     } else if (event.kind === "retry") {
-      printMessage(`${event.stream}: ${event.reason}\n${event.stream}: attempt ${event.attempt} begins\n`);
+      printMessage(`${event.stream}: ${event.reason}\n${event.stream}: retrying (attempt ${event.attempt})\n`);
     }
   },
   eventJson: jsonEvents(["progress"]),
@@ -33,13 +33,13 @@ export function renderBackup({ manifest, directory, movements, notes }: StreamBa
   const lines = [
     `Received ${formatBytes(archive.bytes)} compressed data for stream "${manifest.stream}" in ${formatSeconds(times.seconds)}, ` +
       `${formatBytes(content.decodedBytes)} uncompressed`,
-    `Proven: ${countText(content.messages, "message")}` +
+    `Verified: ${countText(content.messages, "message")}` +
       (content.messages > 0 ? `, sequences ${content.firstSequence} to ${content.lastSequence}` : "") +
       `, ${countText(content.consumers.length, "consumer")}`,
     ...manifest.verified.checks.map((check) => `  ✓ ${check}`),
     ...(movements.length > 0 ? ["During the backup:", ...movements.map((movement) => `  ${movement.text}`)] : []),
     ...(notes.length > 0 ? ["Notes:", ...notes.map((note) => `  ${note}`)] : []),
-    `Backup is in ${directory}`,
+    `Backup saved to ${directory}`,
   ];
   return `${lines.join("\n")}\n`;
 }

@@ -42,12 +42,14 @@ const restoreCommand = (name: string, key: string, time: string): string =>
 function versionsText(name: string, versions: BucketVersions): string {
   const { kind, keys, hasMoreKeys, searchedSince, hasUnreadable } = versions;
   const notes: string[] = [];
-  if (keys.some(({ earlier }) => earlier.length > 0)) notes.push("To restore a version, run its command.");
-  if (hasMoreKeys) notes.push(`More ${entryWord(kind)}s match. Narrow ${Flag.key} to list them.`);
+  if (keys.some(({ earlier }) => earlier.length > 0))
+    notes.push("To restore a version, run the command listed below it.");
+  if (hasMoreKeys) notes.push(`More ${entryWord(kind)}s match. Use a more specific ${Flag.key} pattern to list them.`);
   if (searchedSince) notes.push(`Backups before ${timeText(searchedSince)} were not searched.`);
   if (searchedSince || keys.some(({ hasMore }) => hasMore))
-    notes.push(`For an older version, add ${Flag.at} with an earlier time.`);
-  if (hasUnreadable) notes.push(suggest(hintWith`Some backups could not be read. Run: ${suggested`relight verify`}`));
+    notes.push(`To restore an older version, pass ${Flag.at} with an earlier time.`);
+  if (hasUnreadable)
+    notes.push(suggest(hintWith`Some backups could not be read. Check the repository: ${suggested`relight verify`}`));
   const blocks = [...keys.map((history) => historyLines(name, kind, history)), notes];
   return blocks.flatMap((lines) => (lines.length > 0 ? `\n${lines.join("\n")}\n` : [])).join("");
 }
@@ -61,9 +63,10 @@ function historyLines(name: string, kind: BucketKind, { key, current, earlier, i
   ];
   for (const version of earlier)
     lines.push(`  Earlier: ${describe(version)}`, `    ${restoreCommand(name, key, version.restoreAt)}`);
-  if (isUnchanged) lines.push("  The backups have no other value.");
-  else if (earlier.length === 0) lines.push("  Found no restorable version in the backups or the bucket's history.");
-  else if (key.includes("*")) lines.push("  The * in this name also selects other objects. Check the plan.");
+  if (isUnchanged) lines.push("  No other values found in the backups.");
+  else if (earlier.length === 0) lines.push("  No restorable version found in the backups or the bucket history.");
+  else if (key.includes("*"))
+    lines.push("  The * in this name is a wildcard and may match other objects. Review the plan.");
   return lines;
 }
 

@@ -19,17 +19,26 @@ const mostShown = 10;
 /** More streams of an account get one command together. */
 const mostUndone = 3;
 
-/** Prints what a run did not expect. Of many that are alike, it tells one and names some others. */
+/** Prints what a run did not expect. Streams with the same text share a line, and many similar texts are cut to one. */
 export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one: Named) => string): void {
   for (const [code, alike] of Map.groupBy(unexpected, ({ code }) => code)) {
+    const label = code === "failed" ? "FAILED" : "NOTE  ";
+    const groups = [...Map.groupBy(alike, ({ text }) => text)];
     // Failures may each have a cause of their own.
-    const rest = code !== "failed" && alike.length > mostShown ? alike.splice(1) : [];
-    for (const one of alike) {
-      const subject = nameOf(one) === "*" ? "" : `${nameOf(one)}: `;
-      printText(`${code === "failed" ? "FAILED" : "NOTE  "}  ${subject}${one.text}\n`);
+    const rest = code !== "failed" && groups.length > mostShown ? groups.splice(1) : [];
+    for (const [text, streams] of groups) {
+      const names = shortNameList(streams.map(nameOf), code === "failed" ? streams.length : mostShown);
+      printText(`${label}  ${names === "*" ? "" : `${names}: `}${text}\n`);
     }
-    if (rest.length > 0) printText(`        Likewise ${shortNameList(rest.map(nameOf))}, which ${Flag.json} lists.\n`);
+    const others = rest.flatMap(([, streams]) => streams.map(nameOf));
+    if (others.length > 0)
+      printText(`        Also affected: ${shortNameList(others)} (use ${Flag.json} for details)\n`);
   }
+}
+
+/** Prints a note once, with the streams that it applies to. */
+export function printNote(streams: readonly string[], text: string): void {
+  if (streams.length > 0) printText(`NOTE    ${shortNameList(streams, mostShown)}: ${text}\n`);
 }
 
 /** Prints the commands that bring back what these streams have lost. */
@@ -43,7 +52,7 @@ export function printUndoCommands(
     const command = suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`;
     printText(
       suggest(
-        hintWith`The servers no longer have ${shortNameList(goneAccounts)}. To bring back accounts and streams:\n  ${command}\n`,
+        hintWith`Accounts missing from the servers: ${shortNameList(goneAccounts)}. To restore the accounts and their streams:\n  ${command}\n`,
       ),
     );
   }
@@ -58,8 +67,7 @@ export function printUndoCommands(
           : keys.map((key) => suggested`relight undo ${key}`);
     return wanted.map((command) => suggest(hintWith`  ${command}\n`, connectionOf?.(account)));
   });
-  if (commands.length > 0)
-    printText(`To bring back what was lost, and keep what has come since:\n${commands.join("")}`);
+  if (commands.length > 0) printText(`To restore the lost data and keep newer messages:\n${commands.join("")}`);
 }
 
 function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
@@ -74,7 +82,7 @@ function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: 
     return suggest(hintWith`  ${command}\n`, connectionOf?.(account));
   });
   if (commands.length > 0)
-    printText(`A merge brings the history back, but pauses the stream meanwhile:\n${commands.join("")}`);
+    printText(`To restore the older messages (the stream is unavailable during the merge):\n${commands.join("")}`);
 }
 
 /** Reminds of losses that earlier backups have found. */
@@ -82,8 +90,8 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
   const [first] = losses;
   if (first === undefined) return;
   for (const one of losses.slice(0, mostShown)) {
-    const times = one.backups.length > 1 ? ` (${one.backups.length} losses in all)` : "";
-    const what = one.isGone ? "vanished" : "lost data";
+    const times = one.backups.length > 1 ? ` (${one.backups.length} losses in total)` : "";
+    const what = one.isGone ? "disappeared" : "lost data";
     const tail = tailOf(one.tails, one.backups[0]);
     const text = tail ? `: ${tailText(tail)}` : ` ${what} after ${timeText(one.backups[0])}`;
     printText(`LOSS    ${keyOf(one)}${text}${times}\n`);
@@ -96,16 +104,19 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
   printHistoryCommands(tails, connectionOf);
   const command = suggested`relight release ${keyOf(first)} --dry-run`;
   printText(
-    suggest(hintWith`A loss is reported until you undo or release it. See what a release gives up:\n  ${command}\n`),
+    suggest(
+      hintWith`Data loss is reported until you undo it or accept it with a release. To preview a release:\n  ${command}\n`,
+    ),
   );
 }
 
 /** Prints the newest restores. */
 export function printRestores(restores: readonly RestoreRecord[]): void {
   const earlier = restores.length - mostShown;
-  if (earlier > 0) printText(`RESTORE ${countText(earlier, "earlier one")}, which ${Flag.json} lists\n`);
+  if (earlier > 0)
+    printText(`RESTORE ${countText(earlier, "earlier restore")} not shown (use ${Flag.json} for the full list)\n`);
   for (const one of restores.slice(-mostShown)) {
-    const safety = one.safety ? `; the stream as it was before is in ${one.safety}` : "";
+    const safety = one.safety ? `; previous state saved in ${one.safety}` : "";
     printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);
   }
 }

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { safetyHoldDays } from "../../repository/retention/holds.ts";
@@ -6,14 +7,19 @@ import { orderResultLines } from "../../restore/merge/report/consumer-lines.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
-import { countText } from "../../text/text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
+
+const maxStreamLines = 30;
+
+const restoredText = ({ merge }: RestorePlan): string =>
+  merge ? `restored ${countText(merge.returning.messages, "message")}` : "restored";
 
 /** One plan for the merges of many streams. */
 export function printManyPlans(plans: readonly RestorePlan[]): void {
   const lines = [...manyMergesLines(plans), ...manyMergesWarnings(plans).map((text) => `warning: ${text}`)];
-  printText(`The plan for ${countText(plans.length, "stream")}:\n${lines.map((line) => `  ${line}\n`).join("")}`);
+  printText(`Plan for ${countText(plans.length, "stream")}:\n${lines.map((line) => `  ${line}\n`).join("")}`);
 }
 
 /** The end of such a merge. Its failures were printed as they came. */
@@ -21,10 +27,15 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   const done = results.flatMap((one) => (one.status === "restored" ? one.done : []));
   const skipped = results.flatMap((one) => (one.status === "skipped" && one.plan ? one.plan : []));
   const messages = done.reduce((sum, { plan }) => sum + (plan.merge?.returning.messages ?? 0), 0);
+  for (const { plan } of done.slice(0, maxStreamLines)) printText(`ok      ${plan.stream}: ${restoredText(plan)}\n`);
+  if (done.length > maxStreamLines)
+    printText(
+      `        and ${countText(done.length - maxStreamLines, "more stream")} (use ${Flag.json} for the full list)\n`,
+    );
+  const unchanged = skipped.length > 0 ? ` (${groupDigits(skipped.length)} unchanged)` : "";
   printText(
-    `Done with ${done.length} of ${countText(results.length, "stream")}: ${countText(messages, "message")} came back.\n`,
+    `Restored ${countText(messages, "message")} in ${groupDigits(done.length)} of ${countText(results.length, "stream")}${unchanged}.\n`,
   );
-  if (skipped.length > 0) printText(`  Left as they are: ${countText(skipped.length, "stream")}.\n`);
   const notes = done.flatMap(({ plan: { stream, merge }, outcome }) =>
     [...orderResultLines(merge?.consumers ?? []), ...outcome.notes].map((text) => ({ stream, text })),
   );
@@ -35,11 +46,12 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
         .map((line) => `  ${line}\n`)
         .join(""),
     );
-  for (const { safety } of done) if (safety) printText(`  A stream as it was is in ${safety}\n`);
+  for (const { plan, safety } of done)
+    if (safety) printText(`  Saved the previous state of ${plan.stream} in ${safety}\n`);
   if (done.some(({ safetySnapshot }) => safetySnapshot))
     printText(
       suggest(
-        hintWith`  The previous states are kept for ${String(safetyHoldDays)} days, in held snapshots: ${suggested`relight snapshots`}\n`,
+        hintWith`  Saved the previous state as snapshots, held for ${String(safetyHoldDays)} days. To list them: ${suggested`relight snapshots`}\n`,
       ),
     );
 }

@@ -5,10 +5,10 @@ import { printWarning } from "./print-text.ts";
 export function warnOfOldVersions(ids: OldVersions, opened: string): void {
   if (ids?.length === 0) return;
   const kept = ids
-    ? `the bucket keeps old versions of ${ids.map((id) => `keys/${id}`).join(", ")}`
-    : "this user cannot see whether the bucket keeps old versions in keys/";
-  const cure = "Delete those versions with the store's own tools, once no lock keeps them.";
-  printWarning(`${kept}. Whoever may read those can still use a removed key. ${opened} ${cure}\n`);
+    ? `the bucket still contains old versions of ${ids.map((id) => `keys/${id}`).join(", ")}`
+    : "cannot check whether the bucket contains old object versions in keys/ (access denied)";
+  const cure = "Delete the old versions with your storage provider's tools after any object locks expire.";
+  printWarning(`${kept}. Anyone who can read the old versions can still use a removed key. ${opened} ${cure}\n`);
 }
 
 export const oldVersionsJson = (ids: OldVersions): OldVersions | undefined => (ids?.length === 0 ? undefined : ids);

@@ -14,7 +14,7 @@ import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
 import type { ConnectionOf } from "./losses.ts";
-import { printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
+import { printNote, printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
 import { printJson, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
@@ -92,17 +92,14 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
     unexpected.filter(({ code }) => code !== "failed"),
     nameOf,
   );
-  for (const one of postponed)
-    printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
-  for (const one of blocked) printText(`NOTE    ${nameOf(one)}: its clients wait, because a restore has not ended\n`);
+  printNote(postponed.map(nameOf), "skipped because a restore is in progress; the last backup was kept");
+  printNote(blocked.map(nameOf), "clients are blocked by an unfinished restore");
   const lost = [...unexpected.filter(needsUndo), ...blocked];
   const found = new Set(lost.map(keyOf));
   const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;
   printUndoCommands(lost, connectionOf, backup.goneAccounts);
-  for (const one of backup.deletedCopies)
-    printText(`NOTE    ${nameOf(one)}: this restored copy was deleted, which is no loss\n`);
-  for (const entry of backup.expectedDeletions)
-    printText(`NOTE    ${nameOf(entry)}: deleted as expected; its backups will expire\n`);
+  printNote(backup.deletedCopies.map(nameOf), "restored copy was deleted (not counted as data loss)");
+  printNote(backup.expectedDeletions.map(nameOf), "deleted as expected; the backups will expire");
   printUnreleasedLosses(
     losses.filter((one) => !found.has(keyOf(one))),
     connectionOf,
@@ -122,25 +119,27 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
 function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup, isAsked = false): void {
   if (packs > 0)
     printText(
-      `Repacked ${countText(packs, "pack")} with deleted or replaced messages: ${formatBytes(bytes)} written again\n`,
+      `Repacked ${countText(packs, "pack")} to drop deleted or replaced messages (${formatBytes(bytes)} rewritten)\n`,
     );
   if (!isAsked) return;
-  if (packs + left.length === 0) printText("Nothing to repack: no live message is stored beside a deleted one\n");
+  if (packs + left.length === 0) printText("Nothing to repack: no pack contains both live and deleted messages\n");
   if (kept.length > 0) {
     const commands = kept
       .slice(0, mostKept)
       .map((one) => suggest(hintWith`  ${suggested`relight release ${keyOf(one)} --dry-run`}\n`));
     const more =
       kept.length > mostKept
-        ? `  and ${countText(kept.length - mostKept, "more stream")}, which ${Flag.json} lists\n`
+        ? `  and ${countText(kept.length - mostKept, "more stream")} (use ${Flag.json} for the full list)\n`
         : "";
     printText(
-      `These streams keep earlier backups, which may have deleted messages. To release them:\n${commands.join("")}${more}`,
+      `Earlier backups of these streams are retained and may contain deleted messages. To preview releasing them:\n${commands.join("")}${more}`,
     );
   }
   const stats = suggested`relight stats`;
   printText(
-    suggest(hintWith`Deleted messages stay in older snapshots until you forget and prune. Count them:\n  ${stats}\n`),
+    suggest(
+      hintWith`Deleted messages remain in older snapshots until you run forget and prune. To count them:\n  ${stats}\n`,
+    ),
   );
 }
 
@@ -195,7 +194,7 @@ async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections }
     if (one.status === "failed") printText(`FAILED  ${nameOf(one)}: ${one.error.message}\n`);
     else if (one.how === "whole") printText(`all     ${nameOf(one)}: ${countText(one.newMessages, "message")}\n`);
     else if (one.how === "continued") {
-      const messages = one.newMessages === 0 ? "no messages" : `about ${countText(one.newMessages, "message")}`;
+      const messages = one.newMessages === 0 ? "no new messages" : `about ${countText(one.newMessages, "message")}`;
       printText(`new     ${nameOf(one)}: ${messages}\n`);
     }
   }
@@ -205,7 +204,5 @@ async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections }
   printUnreleasedLosses(losses, await connections());
   const planned = results.filter(({ status }) => status === "planned");
   const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
-  printText(
-    `Would back up ${countText(planned.length, "stream")}, ${groupDigits(unchanged)} unchanged. Nothing was stored.\n`,
-  );
+  printText(`Dry run: would back up ${countText(planned.length, "stream")} (${groupDigits(unchanged)} unchanged).\n`);
 }

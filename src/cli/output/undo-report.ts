@@ -103,7 +103,7 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
   },
   remarks: (result) => {
     for (const { account, error } of result.kind === "listed" ? result.failedAccounts : [])
-      printMessage(`relight: ${account} was not looked at: ${error.context.reason ?? error.message}\n`);
+      printMessage(`relight: failed to check account ${account}: ${error.context.reason ?? error.message}\n`);
   },
 };
 
@@ -124,11 +124,11 @@ function undoJson(result: UndoResult) {
 
 function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStream): void {
   if (!wasBegun) {
-    printText(`No undo of "${stream}" is unfinished. Nothing was changed.\n`);
+    printText(`No unfinished undo found for "${stream}". Nothing was changed.\n`);
     return;
   }
   printText(
-    `What an undo has left unfinished in "${stream}" ${dryRun ? "would be" : "is"} cancelled. The stream keeps the messages that it has.\n`,
+    `${dryRun ? "Would cancel" : "Cancelled"} the unfinished undo of "${stream}". The stream keeps its current messages.\n`,
   );
   for (const line of [...faultLines(findings), ...findings.notes.map((note) => `note: ${note}`)])
     printText(`  ${line}\n`);
@@ -139,11 +139,13 @@ function printListed(result: ListedAccidents): void {
   const isComplete = failedAccounts.length + unchecked.length === 0;
   if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
   else if (listed.length + consumers.length + lostElsewhere.length === 0)
-    printText(unverifiedQueues > 0 ? "No losses were detected.\n" : "No stream has lost anything that a backup has.\n");
+    printText(unverifiedQueues > 0 ? "No data loss detected.\n" : "Nothing to undo: no backed-up data is missing.\n");
   if (lostElsewhere.length > 0) {
     const names = shortNameList(lostElsewhere);
     printText(
-      suggest(hintWith`Open losses in other accounts: ${names}. For their commands:\n  ${suggested`relight status`}\n`),
+      suggest(
+        hintWith`Unresolved data loss in other accounts: ${names}. For recovery commands, run:\n  ${suggested`relight status`}\n`,
+      ),
     );
   }
   if (unchecked.length > 0) printText(`Not checked (no response): ${shortNameList(unchecked)}\n`);
@@ -155,20 +157,24 @@ function printListed(result: ListedAccidents): void {
   for (const one of shown) {
     const { name, accidents } = one;
     const last = accidents[0] as Accident;
-    const where = name === last.stream ? "" : `In ${last.account}, `;
+    const where = name === last.stream ? "" : `Account ${last.account}: `;
     printText(suggest(hintWith`${where}${accidentText(last)}.\n  ${suggested`relight undo ${name}`}\n`));
     printEarlier(one);
   }
   if (shown === streams) return;
   const more = countText(streams.length - shown.length, "more stream");
   const command = suggested`relight restore latest --if-exists merge`;
-  printText(suggest(hintWith`${more} have lost data, which ${Flag.json} lists. For all of them:\n  ${command}\n`));
+  printText(
+    suggest(hintWith`${more} lost data (use ${Flag.json} for the full list). To restore all streams:\n  ${command}\n`),
+  );
 }
 
 function printUnverifiedQueues(count: number): void {
   if (count === 0) return;
-  printText(`Cannot rule out a purge in ${countText(count, "queue")}: purged jobs can look like finished ones.\n`);
-  printText(`If you suspect one, run this command with the queue's name and ${Flag.dryRun}.\n`);
+  printText(
+    `Cannot rule out a purge in ${countText(count, "queue")}: purged messages can be indistinguishable from acknowledged messages.\n`,
+  );
+  printText(`To check a queue for a purge, rerun this command with the queue name and ${Flag.dryRun}.\n`);
 }
 
 function printNotLoaded(streams: readonly StreamAccidents[]): void {
@@ -183,13 +189,13 @@ function printConsumers(consumers: ListedAccidents["consumers"]): void {
   const rank = ({ kind, backup }: ConsumerAccident): string => `${Number(kind === "ahead")} ${backup}`;
   const sorted = consumers.toSorted((a, b) => rank(b.accident).localeCompare(rank(a.accident)));
   for (const { name, accident } of sorted.slice(0, fewMerges)) {
-    const where = name === accident.stream ? "" : `In ${accident.account}: `;
-    const doubt = accident.kind === "ahead" ? "" : " If that was not meant:";
+    const where = name === accident.stream ? "" : `Account ${accident.account}: `;
+    const doubt = accident.kind === "ahead" ? "" : " If this was unintended, run:";
     const command = suggested`relight undo ${name} --consumer ${accident.consumer}`;
     printText(suggest(hintWith`${where}${consumerAccidentText(accident)}.${doubt}\n  ${command}\n`));
   }
   const more = sorted.length - fewMerges;
-  if (more > 0) printText(`And ${countText(more, "more consumer")}, which ${Flag.json} lists.\n`);
+  if (more > 0) printText(`${countText(more, "more consumer")} not shown (use ${Flag.json} for the full list).\n`);
 }
 
 function printUndone(undone: UndoneStream): void {
@@ -215,10 +221,11 @@ function printEarlier({ name, accidents }: StreamAccidents): void {
 function otherAccidentHint(name: string, accident: Accident, all: readonly Accident[]): Hint {
   const text = accidentText(accident);
   const again = suggested`relight undo ${name}`;
-  if (isLaterLimit(accident, all)) return hintWith`Later, ${text}. If that was not meant, undo again:\n  ${again}\n`;
+  if (isLaterLimit(accident, all))
+    return hintWith`Later, ${text}. If this was unintended, run undo again:\n  ${again}\n`;
   const order = accident.backup > (all[0]?.backup ?? "") ? "Later" : "Earlier";
   // A time would also restore the jobs that survived the purge.
   if (accident.audit?.kind === "purge")
-    return hintWith`${order}, ${text}. To restore that too, undo again:\n  ${again}\n`;
+    return hintWith`${order}, ${text}. To restore these messages too, run undo again:\n  ${again}\n`;
   return hintWith`${order}, ${text}.\n  ${suggested`relight undo ${name} --at ${accident.backup}`}\n`;
 }

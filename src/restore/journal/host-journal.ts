@@ -75,7 +75,7 @@ export class HostJournal implements SwapJournal {
     const { before, merge, command } = this.#ownOf(stream)[0]?.restore ?? {};
     if (!before || merge) return undefined;
     const place = before.snapshot ? placeText({ snapshot: before.snapshot }) : before.backup;
-    return `Its safety backup is in ${place}. Bring it back with: ${command}`;
+    return `The original stream was saved in ${place}. Restore it with: ${command}`;
   }
 
   async withdraw(stream: string): Promise<void> {

@@ -3,7 +3,7 @@ import { countText, groupDigits, nameList, shortNameList, timeText } from "../..
 import { visibleText } from "../../text/visible-text.ts";
 import type { DataBack, DataGap, PlainDataInBackup, PlainLossReport } from "../plan/loss-report.ts";
 
-/** One of the three parts. Without items, its answer is "nothing". */
+/** One of the three parts. Without items, it reads "none". */
 export interface ReportPart {
   readonly title: string;
   readonly items: readonly ReportItem[];
@@ -19,16 +19,19 @@ export interface ReportItem {
 const shownStreams = 5;
 
 /** The summary with which every result ends. Pure. */
-export const lossReportParts = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): readonly ReportPart[] => [
-  { title: "Back", items: backItems(back) },
-  { title: "Only in a backup", items: inBackupItems(onlyInBackup) },
-  { title: "In no backup", items: gapItems(inNoBackup) },
+export const lossReportParts = (
+  { back, onlyInBackup, inNoBackup }: PlainLossReport,
+  fullListHint = "",
+): readonly ReportPart[] => [
+  { title: "Restored", items: backItems(back) },
+  { title: "Not restored (still in a backup)", items: inBackupItems(onlyInBackup, fullListHint) },
+  { title: "Unrecoverable", items: gapItems(inNoBackup) },
 ];
 
 /** The same for a terminal. Pure. */
 export const lossReportLines = (report: PlainLossReport): readonly string[] =>
-  lossReportParts(report).flatMap(({ title, items }) => [
-    items.length === 0 ? `${title}: nothing.` : `${title}:`,
+  lossReportParts(report, ` Use ${Flag.json} for the full list.`).flatMap(({ title, items }) => [
+    items.length === 0 ? `${title}: none` : `${title}:`,
     ...items.flatMap(({ text, command }) => [`  ${text}`, ...(command ? [`    ${command}`] : [])]),
   ]);
 
@@ -48,28 +51,30 @@ function backItems(all: readonly DataBack[]): readonly ReportItem[] {
   return [{ text: `${countText(back.length, "stream")}: ${nameList(totals)}.` }];
 }
 
-function inBackupItems(all: readonly PlainDataInBackup[]): readonly ReportItem[] {
+function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string): readonly ReportItem[] {
   const { failed = [], others = [] } = Object.groupBy(all, ({ reason }) => (reason === "failed" ? reason : "others"));
   // What keeps an alarm open must not be among those that are cut off.
   others.sort((a, b) => Number(b.isOpen) - Number(a.isOpen));
   const site = others.find((one) => one.site)?.site;
   const more = [...new Set(others.slice(shownStreams).map(nameOf))];
   return [
-    ...(failed.length > 0 ? [{ text: `${shortNameList(failed.map(nameOf))}: not restored; see above.` }] : []),
+    ...(failed.length > 0
+      ? [{ text: `${shortNameList(failed.map(nameOf))}: restore failed (see the errors above).` }]
+      : []),
     ...others.slice(0, shownStreams).flatMap((one) => {
       const [what, toGet] = inBackupSentences(one);
-      const expiry = one.expiresAt ? `, or until max_age has passed on ${timeText(one.expiresAt)}` : "";
-      const text = `${nameOf(one)}: ${what}.${one.isOpen ? ` This loss stays open until you restore or release it${expiry}.` : ""}`;
+      const expiry = one.expiresAt ? `, or until max_age expires the messages on ${timeText(one.expiresAt)}` : "";
+      const text = `${nameOf(one)}: ${what}.${one.isOpen ? ` This data loss is reported until you restore or release it${expiry}.` : ""}`;
       const copy = one.copyCommand
-        ? [{ text: "To read them at once, in a separate stream:", command: one.copyCommand }]
+        ? [{ text: "To read the messages now, restore them to a separate stream:", command: one.copyCommand }]
         : [];
       return [one.command ? { text: `${text} ${toGet}:`, command: one.command } : { text }, ...copy];
     }),
-    ...(more.length > 0 ? [{ text: `There is more in ${shortNameList(more, 3)}, which ${Flag.json} lists.` }] : []),
+    ...(more.length > 0 ? [{ text: `Also affected: ${shortNameList(more, 3)}.${fullListHint}` }] : []),
     ...(site
       ? [
           {
-            text: `Only the backups of site ${site} have the history. No alarm reminds of that until ${site} has moved to these servers.`,
+            text: `The older messages exist only in the backups of site ${site}. No alarm is raised for them until site ${site} is moved to these servers.`,
           },
         ]
       : []),
@@ -87,56 +92,54 @@ function inBackupSentences({
 }: PlainDataInBackup): readonly [string, string] {
   const amount = count === null ? `${unit}s` : countText(count, unit);
   const place = backup === null ? "the backup" : `the backup of ${timeText(backup)}`;
-  const toGet = `To get the ${unit}${count === 1 ? "" : "s"}`;
+  const toGet = `To restore the ${unit}${count === 1 ? "" : "s"}`;
   switch (reason) {
     case "missing":
     case "failed":
       return [`${amount} in ${place}`, toGet];
     case "history":
       return [
-        `${amount} from before the tail, in ${place}`,
-        "A merge brings them back, but pauses the stream meanwhile. At a quiet hour, run",
+        `${amount} older than the restored tail, in ${place}`,
+        "The stream is unavailable during a merge, so run this off-peak",
       ];
     case "damaged":
-      return [
-        `${amount} in ${place} that cannot be read. Only a copy of the repository can have ${count === 1 ? "it" : "them"}`,
-        toGet,
-      ];
+      return [`${amount} in ${place} could not be read. Check for an intact copy of the repository`, toGet];
     case "later":
-      return [`${amount} from after the point in time that you chose. That choice has ended the loss`, toGet];
+      return [`${amount} newer than the selected point in time (accepted as data loss)`, toGet];
     case "limits":
-      return [`${amount} for which the stream's limits leave no room`, `${toGet} in a separate stream`];
+      return [`${amount} that would exceed the stream's limits`, `${toGet} to a separate stream`];
     case "lowered":
-      return [`${amount} in ${place} that a lower limit has removed since`, "If that was not meant, run"];
+      return [`${amount} in ${place}, removed when a stream limit was lowered`, "If this was unintended, run"];
     case "rewritten": {
       const shown = names.slice(0, 5).map(visibleText);
       const rest = (count ?? 0) - shown.length;
       const list = shown.length > 0 ? ` (${nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown)})` : "";
       const values = count === 1 ? "value" : "values";
       return [
-        `the old ${values} of ${amount}${list}, in ${place}. The bucket keeps what it has now`,
+        `previous ${values} of ${amount}${list} in ${place}. The bucket keeps the current ${values}`,
         isOfWholeBucket
-          ? `To take all ${unit}s back to that backup, and delete newer ones`
-          : `To put the old ${values} back`,
+          ? `To revert all ${unit}s to that backup and delete newer ${unit}s`
+          : `To restore the previous ${values}`,
       ];
     }
     case "replaced":
-      return [`${amount} of the stream that was replaced`, `${toGet} in a separate stream`];
+      return [`${amount} from the replaced stream`, `${toGet} to a separate stream`];
     case "unclear":
       return [
-        `${amount} in ${place}. Relight cannot tell whether these jobs were finished or purged`,
-        "Only if the queue was purged, run",
+        `${amount} in ${place}. Cannot determine whether the messages were acknowledged or purged`,
+        "If the queue was purged, run",
       ];
     case "unchecked":
-      if (backup !== null) return ["unknown. Other backups of this queue may have other jobs", "To list them, run"];
-      return ["unknown, because Relight has not compared the stream with its backups", "To find out"];
+      if (backup !== null)
+        return ["unknown. Other backups of this queue may contain other messages", "To list the backups, run"];
+      return ["unknown (the stream was not compared with its backups)", "To check"];
   }
 }
 
 function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
   const remark = all.some(({ isOfDirectory }) => isOfDirectory)
-    ? [{ text: "Relight has looked only at this directory. If you back up into a repository too, that may have more." }]
+    ? [{ text: "Only this directory was checked. If you also back up to a repository, it may contain more messages." }]
     : [];
   // A stream that is known to have lost messages must not vanish among those that only may have.
   const { certain = [], possible = [] } = Object.groupBy(
@@ -180,7 +183,7 @@ function amountOf({ messages, atLeast, atMost }: DataGap): string | undefined {
 }
 
 const unsavedText = ({ atLeast }: DataGap): string =>
-  `all messages${atLeast ? ` (at least ${groupDigits(atLeast)})` : ""}. Relight knows of no backup.`;
+  `all messages${atLeast ? ` (at least ${groupDigits(atLeast)})` : ""}. No backup was found.`;
 
 function gapText(gap: DataGap): string {
   const [from, until] = [gap.from === null ? "the backup" : timeText(gap.from), timeText(gap.until)];
@@ -188,6 +191,6 @@ function gapText(gap: DataGap): string {
   const amount = amountOf(gap);
   const end = gap.endsAtRestore ? "restore" : "loss";
   return amount
-    ? `${amount}, written ${window}.`
-    : `anything written ${window} (after the backup, before the ${end}). The amount is unknown, and may be zero.`;
+    ? `${amount} written ${window}.`
+    : `any messages written ${window} (after the backup, before the ${end}). The number is unknown and may be zero.`;
 }

@@ -84,7 +84,7 @@ async function saveBeforeAppend(
     return { snapshot: await placeSafetyHold(repository, id, entries.values()) };
   } catch (error) {
     if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) throw error;
-    return { notes: [`the live stream was not backed up first: ${error.message}`] };
+    return { notes: [`failed to create a safety backup of the stream: ${error.message}`] };
   }
 }
 
@@ -95,6 +95,8 @@ async function backUpAfterAppend({ session, context, log, options }: RestoreJob,
   await log.settled();
   return await backUpRestored(repository, session, [info], { tool, signal: context.signal }).then(
     () => [],
-    (error: unknown) => [`back up before the next undo, which would repeat jobs: ${asRelightError(error).message}`],
+    (error: unknown) => [
+      `run a backup before the next undo to avoid duplicate messages; the automatic backup failed: ${asRelightError(error).message}`,
+    ],
   );
 }

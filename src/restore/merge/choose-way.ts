@@ -15,15 +15,15 @@ import { spanOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 
-const appendOffer = `Or pass ${Flag.append}, which deletes nothing and publishes the lost messages at the end.`;
+const appendOffer = `Alternatively, pass ${Flag.append} to publish the lost messages to the end of the stream without deleting anything.`;
 
 /** An acknowledgement names a sequence, so a late one meets the old message that has that sequence now. Pure. */
 function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] {
-  const stop = "get other sequences, so stop the workers first: a late acknowledgement";
-  if (config.retention === "workqueue") return [`jobs ${stop} would remove a job that nobody has done`];
-  if (config.retention === "interest") return [`messages ${stop} would remove a message that nobody has handled`];
+  const stop = "stop consumer applications first: messages will be renumbered, so a late acknowledgement";
+  const deletesOnAck = config.retention === "workqueue" || config.retention === "interest";
+  if (deletesOnAck) return [`${stop} would delete an unprocessed message`];
   const isInFlight = reported.some(({ num_ack_pending }) => num_ack_pending > 0);
-  return isInFlight ? [`messages ${stop} would count for an old message`] : [];
+  return isInFlight ? [`${stop} would apply to a restored message`] : [];
 }
 
 interface Choice {
@@ -41,8 +41,8 @@ function obstacleTo({ live, unfinished, moved }: PlannedMerge): Refusal | undefi
   if (!moved) return live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
   return {
     code: "append",
-    text: `${consumerNames(moved.moves)} has to go back, or it skips messages, and an append cannot move it`,
-    hint: `Leave out ${Flag.append}.`,
+    text: `an append cannot rewind ${consumerNames(moved.moves)}, which would then skip messages`,
+    hint: `Omit ${Flag.append}.`,
   };
 }
 
@@ -85,7 +85,7 @@ export function chooseWay(swap: PlannedMerge, append: PlannedAppend | undefined,
   // The restore of a site repeats the warnings when it has ended.
   const mayCancel =
     unfinished?.saved.length === 0 && !choices.withOrigins
-      ? [`to release its consumers and leave it as it is: ${cancel}`]
+      ? [`to cancel the undo and unblock the stream's consumers: ${cancel}`]
       : [];
   const offering = (one: Refusal): Refusal => (mayAppend ? { ...one, hint: `${one.hint} ${appendOffer}` } : one);
   return withPlan(swap, {
@@ -122,12 +122,12 @@ function appendPlan(plan: RestorePlan, append: PlannedAppend, { live }: PlannedM
     config: lifts ? { ...config, max_age: 0 } : config,
     route: "by-message",
     settleConfig: false,
-    changes: lifts ? ["max_age is removed"] : [],
+    changes: lifts ? ["max_age will be removed"] : [],
     refusals: [],
     warnings: [
       ...warningsOfMessages(append.older),
       ...append.warnings,
-      ...(changesSettings(choices) ? ["the live stream keeps its settings"] : []),
+      ...(changesSettings(choices) ? ["the configuration of the existing stream is not changed"] : []),
     ],
     expected: {
       messages: state.messages + sequences.count,

@@ -29,7 +29,10 @@ export function withLatecomers(sent: History, find: () => Promise<MergedLatecome
       const { source, sequences, consumers } = latecomer.merged;
       const names = new Set(sent.consumers.map(({ name }) => name));
       if (!sequences.upTo(sent.lastSequence).equals(sent.sequences) || consumers.some(({ name }) => !names.has(name))) {
-        throw new RelightError("STREAM_EXISTS", `"${source.stream}" was created again during its swap`);
+        throw new RelightError(
+          "STREAM_EXISTS",
+          `stream "${source.stream}" was recreated by another client during the swap`,
+        );
       }
       const only = sequences.above(sent.lastSequence);
       const later = yield* source.read(take, { ...options, only, onRead: undefined });

@@ -40,15 +40,15 @@ export async function checkPositions(
     Boolean(sent && now) && !late.includes(one.name) && (isHeld(one.config) || isIdle(one, sent?.get(one.name)));
   const unknown = electing.filter((one) => !reset.some(({ name }) => name === one.name) && !isKnown(one));
   const faults = reset.map(({ name }) => lostPosition(name, config.name, sent?.get(name)?.ackFloor.stream));
-  const why = "before nats-server 2.15, a restore can reset a consumer";
-  const note = `it is unknown whether ${consumerNames(unknown)} repeated or skipped messages after the kill: ${why}`;
+  const why = "a restore can reset consumers on nats-server versions before 2.15";
+  const note = `cannot determine whether ${consumerNames(unknown)} repeated or skipped messages after the interruption (${why})`;
   return { faults, notes: unknown.length > 0 ? [note] : [] };
 }
 
 /** `floor`: it had acknowledged all messages up to this sequence. Pure. */
 export const lostPosition = (consumer: string, stream: string, floor = 0): Fault => ({
-  text: `consumer "${consumer}" has lost its position, and repeats or skips messages. It should have gone on at sequence ${floor + 1}`,
-  hint: `If that does harm, stop its workers and create it again from there. See where it is: ${shellCommand`nats consumer info ${stream} ${consumer}`}`,
+  text: `consumer "${consumer}" lost its position and will repeat or skip messages (expected to resume at sequence ${floor + 1})`,
+  hint: `If necessary, stop the consumer's clients and recreate the consumer at sequence ${floor + 1}. Check its current position: ${shellCommand`nats consumer info ${stream} ${consumer}`}`,
 });
 
 /** A worker that began again would not stop just where it had been. Pure. */

@@ -63,7 +63,7 @@ export async function mergeSafety(
 /** For the first write of a merge. Pure. */
 export function withReadOnlyHint(error: RelightError): RelightError {
   if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) return error;
-  const hint = `If the repository may only be read, pass ${Flag.safetyDir} with a directory for the safety backup.`;
+  const hint = `If the repository is read-only, pass ${Flag.safetyDir} with a directory for the safety backup.`;
   return new RelightError(error.code, `${error.message}; nothing was changed`, {
     cause: error,
     context: error.context,

@@ -148,7 +148,7 @@ export class MergeSteps {
     this.isSettled &&= again.isSettled || alignment.relation === "continued";
     for (const [origin, count] of again.between) {
       this.warnings.push(
-        `it lacks up to ${countText(count, "message")} of "${origin}" from between its backup and its loss, and does not copy them again`,
+        `up to ${countText(count, "message")} sourced from "${origin}" between the backup and the data loss will not be restored or sourced again`,
       );
     }
     if (again.sequences.count === 0) return merge;
@@ -169,17 +169,21 @@ async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renu
 function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): RelightError {
   const context = { stream: name };
   if (alignment.relation === "went-back") {
-    return new RelightError("RESTORE_REFUSED", `the mirror "${name}" is still copying messages that its backup has`, {
-      context,
-      hint: "Run the command again once it has caught up with its origin.",
-    });
+    return new RelightError(
+      "RESTORE_REFUSED",
+      `mirror "${name}" is still replicating messages that are also in its backup`,
+      {
+        context,
+        hint: "Retry after the mirror has caught up with its origin stream.",
+      },
+    );
   }
   const origin = mirror?.name ?? "";
   const both = shellCommand`relight restore latest ${origin} ${name} --if-exists merge`;
-  const beside = `Restore its backup under another name: ${Flag.ifExists} side-by-side`;
-  const text = `the mirror "${name}" has other messages under the sequences of its backup, as "${origin}" was created again`;
-  return new RelightError("RESTORE_REFUSED", `${text}, and a mirror cannot have other sequences than its origin`, {
+  const beside = `Restore the backup under a different name: ${Flag.ifExists} side-by-side`;
+  const text = `mirror "${name}" and its backup have different messages at the same sequence numbers because "${origin}" was recreated`;
+  return new RelightError("RESTORE_REFUSED", `${text}; a mirror cannot be renumbered on its own`, {
     context,
-    hint: mirror?.external ? beside : `Take both in one run: ${both}`,
+    hint: mirror?.external ? beside : `Merge the mirror and its origin stream together: ${both}`,
   });
 }

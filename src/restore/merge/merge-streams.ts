@@ -86,8 +86,8 @@ export class StreamMerges implements Work {
   ): Promise<StreamMerges> {
     const { session, context, options, choices, lock } = job;
     if (choices.as !== undefined || cut?.subjectRules?.length) {
-      throw new RelightError("USAGE", "a merge keeps the name and the subjects of a stream", {
-        hint: `Leave out ${Flag.as} and ${Flag.subjectMap}, or ${Flag.ifExists} merge.`,
+      throw new RelightError("USAGE", "a merge cannot rename a stream or change its subjects", {
+        hint: `Omit ${Flag.as} and ${Flag.subjectMap}, or omit ${Flag.ifExists} merge.`,
       });
     }
     const byStream = await byName(sources, (stream, error) => job.fail(stream, error));
@@ -250,7 +250,9 @@ export class StreamMerges implements Work {
         await journal.end(stream);
       })
       .catch((error: unknown) =>
-        notes.push(`the stream is complete, but its note could not be removed: ${asRelightError(error).message}`),
+        notes.push(
+          `the stream was restored, but its in-progress marker could not be removed: ${asRelightError(error).message}`,
+        ),
       );
     this.#restored.set(stream, done.plan.expected.streamLastSequence);
     return { stream, status: "restored", plan: done.plan, done: { ...done, outcome: { ...done.outcome, notes } } };
@@ -267,7 +269,7 @@ export class StreamMerges implements Work {
     const added = receivers.find((name) => !planned.includes(name) && !this.#ready.has(name));
     if (added === undefined) return;
     if (!append) await this.#shared.journal.withdraw(stream);
-    const text = `"${added}" gets the messages of "${stream}" since the plan was made; nothing was changed`;
+    const text = `stream "${added}" started receiving messages from "${stream}" after the plan was created; nothing was changed`;
     throw new RelightError("PLAN_OUTDATED", text, { context: { stream }, hint: planOutdated(stream).hint });
   }
 

@@ -182,35 +182,37 @@ export function mergeWarnings({
   readonly version: ServerVersion;
 }): string[] {
   const warnings: string[] = [];
-  if (unfinished) warnings.push(`this continues a run that began at ${timeText(unfinished.since)} and did not end`);
+  if (unfinished) warnings.push(`resuming an unfinished run that started at ${timeText(unfinished.since)}`);
   if (!live) return warnings;
   if (alignment.overlapsInTime) {
-    warnings.push("the stream and the backup were written at the same time, so a search by time may miss messages");
+    warnings.push("timestamps in the stream and the backup overlap, so lookups by time may miss messages");
   }
   const names = new Set(live.consumers.map(({ name }) => name));
   const deleted = older.consumers.filter(
     ({ name, config: own }) => own.durable_name && !names.has(name) && !comingBack.has(name),
   );
   if (deleted.length > 0) {
-    warnings.push(`${consumerNames(deleted)}: deleted since the backup, and not brought back`);
+    warnings.push(`skipped ${consumerNames(deleted)} (deleted after the backup)up, and not brought back`);
   }
   if (config.allow_msg_counter === true && live.sequences.count > 0) {
-    warnings.push("counters that began again after the loss keep their new totals; add the old ones yourself");
+    warnings.push(
+      "counters that restarted after the data loss keep their new totals; add the previous totals manually",
+    );
   }
   const forgetting = live.consumers.filter((one) => startsAnew(one, config, version));
   if (forgetting.length > 0) {
-    warnings.push(`${consumerNames(forgetting)}: kept in memory, and so started again where the deliver policy says`);
+    warnings.push(`in-memory ${consumerNames(forgetting)} will restart from the position set by the deliver policy`);
   }
   const unbegun = live.consumers.filter(
     (one) => !one.state && one.config.deliver_policy === "last_per_subject" && !isOrdered(one),
   );
   if (unbegun.length > 0) {
     warnings.push(
-      `${consumerNames(unbegun)}: no delivery yet, so it may start again with the last message of each subject, and skip earlier ones`,
+      `${consumerNames(unbegun)} (no deliveries yet) may restart from the last message per subject and skip earlier messages`,
     );
   }
   if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));
   if (config.no_ack === true)
-    warnings.push("the stream acknowledges nothing: what is published during the swap is lost");
+    warnings.push("the stream has no_ack set, so messages published during the swap are lost");
   return warnings;
 }

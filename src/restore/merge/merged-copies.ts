@@ -56,12 +56,12 @@ export class MergedCopies {
     const warnings: string[] = [];
     if (mirrors.length > 0) {
       warnings.push(
-        `to avoid duplicates in ${nameList(mirrors)}, merge ${nameList([origin, ...mirrors])} in one run, with ${Flag.ifExists} merge`,
+        `to avoid duplicates in ${nameList(mirrors)}, merge ${nameList([origin, ...mirrors])} in one run with ${Flag.ifExists} merge`,
       );
     }
     if (aggregates.length > 0) {
       warnings.push(
-        `merging ${nameList([origin, ...aggregates])} in one run, with ${Flag.ifExists} merge, avoids duplicates only in a stream that was also recreated or rolled back after its backup`,
+        `merging ${nameList([origin, ...aggregates])} in one run with ${Flag.ifExists} merge avoids duplicates only in streams that were also recreated or rolled back after their backup`,
       );
     }
     // On 2.15, a source gets a start sequence that skips whatever it has copied by then.
@@ -72,7 +72,7 @@ export class MergedCopies {
     const isStillCopying = live !== undefined && this.#whenGone === undefined;
     if (renumbering && isStillCopying && exposed.length > 0) {
       warnings.push(
-        `duplicates are possible in ${nameList(names(exposed))} if newer messages of "${origin}" are copied before the swap`,
+        `duplicates are possible in ${nameList(names(exposed))} if newer messages of "${origin}" are replicated before the swap`,
       );
     }
     return warnings;

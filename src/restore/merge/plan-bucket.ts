@@ -5,7 +5,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import type { StreamState } from "../../source/stream-state.ts";
-import { shortNameList, timeText } from "../../text/text.ts";
+import { countText, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings, raisedLimits } from "../plan/choices.ts";
 import { limitChanges } from "../plan/limit-changes.ts";
@@ -81,7 +81,7 @@ export async function planBucket(
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
   const changes =
     action === "merge"
-      ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age is removed"] : [])]
+      ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age will be removed"] : [])]
       : [];
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
@@ -89,8 +89,10 @@ export async function planBucket(
     ...creationWarnings(ages, keys),
     ...states.flatMap(({ restored, warnings = [] }) => (restored ? warnings : [])),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
-    ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
-    ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
+    ...(followsOrigin
+      ? [`this bucket is a mirror and will replicate the entries restored to "${config.mirror?.name}"`]
+      : []),
+    ...(changesSettings(choices) ? ["the configuration of the existing bucket is not changed"] : []),
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
   ];
   const plan: RestorePlan = {
@@ -143,13 +145,13 @@ function ageOf({ config, facts }: BackupDescription, live: StreamInfo, to: Date)
 function creationWarnings(ages: readonly Age[], { info, writes, live }: PreparedKeys): string[] {
   const created = timeText(info.created);
   if (ages.includes("replaced"))
-    return [`the bucket was created again at ${created}; for the keys of the old one, name an earlier time`];
+    return [`the bucket was recreated at ${created}; specify an earlier time to restore keys from the previous bucket`];
   const createdNs = nanosecondsOf(new Date(info.created));
   const { length } = writes.filter(({ old }) => old && old.from !== live && old.entry.time < createdNs);
   if (!ages.includes("unclear") || length === 0) return [];
   return [
-    `${length} of the values are from before the bucket's creation at ${created}; unless that was a restore or an ` +
-      "update, they are those of a deleted bucket, and were not there at that time",
+    `the plan includes ${countText(length, "value")} from before the bucket's creation time (${created}). Unless the bucket was ` +
+      "restored or updated then, these values belong to a deleted bucket and did not exist at the specified time",
   ];
 }
 
@@ -200,9 +202,7 @@ async function missingConsumers({ api }: Session, info: StreamInfo, backedUp: Re
   const { consumers, missing } = await api.consumers(info.config.name);
   const live = new Set([...consumers.map(({ name }) => name), ...missing]);
   const gone = [...backedUp].filter((name) => !live.has(name));
-  return gone.length > 0
-    ? [`these consumers of the backup are gone, and do not come back: ${shortNameList(gone)}`]
-    : [];
+  return gone.length > 0 ? [`deleted consumers are not restored: ${shortNameList(gone)}`] : [];
 }
 
 /** A server stores a write's condition with it, and tests that again wherever the message goes next. */
@@ -211,11 +211,13 @@ async function conditionWarnings({ api }: Session, { info: { config }, writes }:
   return [
     ...(isUnguarded
       ? [
-          "its mirror would stop at a write that expects a new key, so such keys are only looked up first; stop programs that may create them now",
+          "new keys are written without a revision check, which would stall the bucket's mirror; stop any clients that may create the same keys",
         ]
       : []),
     ...(config.republish
-      ? ["a stream that stores what it republishes may refuse these writes, because they expect a revision"]
+      ? [
+          "streams that store this bucket's republished messages may reject the restored entries because of their expected-revision header",
+        ]
       : []),
   ];
 }

@@ -170,7 +170,7 @@ function countTaken(taken: MergeSteps["taken"], returning: SequenceRanges): Merg
 }
 
 const followsText = ({ mirror }: StreamConfig): string =>
-  `its newer messages ${mirror ? "get" : "name"} the sequences that they get in its origin; it is away while that is swapped`;
+  `${mirror ? "newer messages are renumbered" : "source sequence numbers are updated"} to match the origin stream; this stream is unavailable while the origin is swapped`;
 
 /**
  * A running watcher goes on after the last revision that it saw, so it would skip as many writes as were lost. A gap makes

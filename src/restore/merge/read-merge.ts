@@ -102,7 +102,7 @@ export async function readMerge(
   const { leftover } = holder;
   if (leftover && holder.stage !== "restored" && !unfinished) {
     throw new RelightError("RESTORE_REFUSED", leftoverText(leftover), {
-      hint: `Pass ${Flag.ifExists} replace, once no restore runs.`,
+      hint: `Make sure no restore is running, then pass ${Flag.ifExists} replace.`,
     });
   }
   const live = info && !isUnfilled(holder) ? await liveHistory(session, info, options.signal) : undefined;
@@ -218,9 +218,9 @@ function begunMoves(
   const killed = unfinished && (unfinished.saved.length > 0 || stage) ? unfinished : undefined;
   const begun = plannedMoves ?? killed?.moved;
   if (!consumer || !killed || (begun?.isAlone && begun.moves[0]?.name === consumer.name)) return begun;
-  throw new RelightError("RESTORE_REFUSED", `"${config.name}" is in the middle of another undo or merge`, {
+  throw new RelightError("RESTORE_REFUSED", `another undo or merge of "${config.name}" has not finished`, {
     context: { stream: config.name },
-    hint: hintWith`Finish that first: ${suggested`relight undo ${config.name}`}`,
+    hint: hintWith`Finish the earlier operation first: ${suggested`relight undo ${config.name}`}`,
   });
 }
 

@@ -268,13 +268,15 @@ function withoutCopies(planned: PlannedMerge, gone: readonly string[]): PlannedM
 }
 
 function originFailed({ config, unfinished }: Member, origin: Member): RelightError {
-  const state = unfinished ? "it is saved, and may be missing until then; no message is lost" : "nothing was changed";
+  const state = unfinished
+    ? "the stream may be missing until then, but its messages are in the safety backup"
+    : "nothing was changed";
   return new RelightError(
     "RESTORE_FAILED",
-    `"${config.name}" can get its messages back only after "${origin.config.name}"; ${state}`,
+    `cannot restore "${config.name}" until "${origin.config.name}" is restored; ${state}`,
     {
       context: { stream: config.name },
-      hint: "Run the same command again: it goes on from there.",
+      hint: "Rerun the command to resume.",
     },
   );
 }
@@ -282,9 +284,9 @@ function originFailed({ config, unfinished }: Member, origin: Member): RelightEr
 const ringRefusal = (stream: string): RelightError =>
   new RelightError(
     "RESTORE_REFUSED",
-    `"${stream}" was created again, and it copies from a stream that copies from it`,
+    `stream "${stream}" was recreated and is part of a cycle of streams that source from each other`,
     {
       context: { stream },
-      hint: "Each would copy the other's messages again under their new sequences. Remove one of the sources, merge, and add it again with an opt_start_seq.",
+      hint: "To avoid duplicates, remove one source from the cycle, run the merge, then add the source again with opt_start_seq.",
     },
   );

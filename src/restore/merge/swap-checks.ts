@@ -21,7 +21,7 @@ export function blockRefusals(config: StreamConfig, version: ServerVersion): Ref
   const { subjects = [] } = setAside(withoutAside(config), "blocked");
   const isAllowed = !src || subjects.length === 0 || subjects.some((subject) => subjectsOverlap(subject, src));
   if (isAllowed || !versionRules(version).checksRepublishSource) return [];
-  const text = `nats-server ${version.text} cannot block the publishers of a stream with republish.src`;
+  const text = `nats-server ${version.text} cannot block publishes to a stream that has republish.src set`;
   return [{ code: "config", text, hint: "Upgrade the server to 2.10 or newer." }];
 }
 
@@ -32,8 +32,8 @@ export function withSuccessorHint(refusal: Refusal, stream: string, last: Backup
   const how =
     last instanceof RepositorySource
       ? shellCommand`relight restore ${last.state.until?.toISOString() ?? last.state.entry.takenAt} ${stream} --as ${as}`
-      : `pass ${shellCommand`--as ${as}`} in place of ${Flag.ifExists} merge`;
-  return { ...refusal, hint: `Restore its messages beside that stream, without subjects: ${how}` };
+      : `pass ${shellCommand`--as ${as}`} instead of ${Flag.ifExists} merge`;
+  return { ...refusal, hint: `Restore the messages to a separate stream with no subjects: ${how}` };
 }
 
 /**
@@ -49,6 +49,6 @@ export function unreadRefusals(
   const isUnread = info.config.retention === "workqueue" && sources.length > 0 && !reported.some(isReader);
   if (!isUnread || returning.count === 0) return [];
   const names = shortNameList(sources.map((one) => `"${copyName(one)}"`));
-  const text = `only ${names} ${sources.length === 1 ? "reads" : "read"} the queue, and would skip the old jobs after a swap`;
-  return [{ code: "config", text, hint: "Leave it as it is if those jobs were copied before the loss." }];
+  const text = `the work queue is only consumed by ${names}, which would skip the restored messages after a swap`;
+  return [{ code: "config", text, hint: "No action is needed if the messages were sourced before the data loss." }];
 }

@@ -55,4 +55,4 @@ export function swapSummary(
 }
 
 const latecomerNote = (messages: number): string =>
-  `somebody created the stream again during its swap${messages > 0 ? `; the others are followed by the ${countText(messages, "message")} that it got` : ""}`;
+  `another client recreated the stream during the swap${messages > 0 ? `; appended ${countText(messages, "message")} from the recreated stream` : ""}`;

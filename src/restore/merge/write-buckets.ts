@@ -73,7 +73,9 @@ export class BucketWrites implements Work {
     try {
       await backUpRestored(repository, session, await this.#live(), { tool, signal });
     } catch (error) {
-      onUnrecorded?.(`no backup has the values that were written, until the next one: ${known(error, signal).message}`);
+      onUnrecorded?.(
+        `the restored values are not backed up until the next backup runs: ${known(error, signal).message}`,
+      );
     }
   }
 
@@ -147,7 +149,7 @@ export function writtenBucket(
 function withSnapshot(error: RelightError, snapshot: string | undefined): RelightError {
   if (snapshot === undefined) return error;
   const { code, message, context, hint } = error;
-  return new RelightError(code, `${message}; what it had before is in the held snapshot ${snapshot}`, {
+  return new RelightError(code, `${message}; the previous state was saved as snapshot ${snapshot}`, {
     cause: error,
     hint,
     context: { ...context, snapshot },

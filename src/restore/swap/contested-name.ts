@@ -37,7 +37,7 @@ export async function findOrFree(context: Context, api: JetStreamApi, name: stri
     return "free";
   };
   const found = await until(context, timings.election, ask);
-  if (found === undefined) throw silentStream(name, "it has no leader");
+  if (found === undefined) throw silentStream(name, "no stream leader");
   if (found === "free") return undefined;
   // A controller goes on to create consumers, and a list of them would wait for seconds.
   const consumers = await api.consumerNames(name).catch(ignoring("STREAM_NOT_FOUND"));

@@ -37,6 +37,6 @@ export async function reportedConsumers(
 ): Promise<readonly ConsumerInfo[]> {
   const ask = (): ReturnType<JetStreamApi["consumers"]> => api.consumers(config.name);
   const { consumers, missing } = await until(context, timings.election, ask, (list) => list.missing.length === 0);
-  if (missing.length > 0) throw silentStream(config.name, `its consumers ${nameList(missing)} do not answer`);
+  if (missing.length > 0) throw silentStream(config.name, `unresponsive consumers: ${nameList(missing)}`);
   return consumers.filter((one) => !isOwnConsumer(one.config));
 }

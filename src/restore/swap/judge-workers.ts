@@ -39,17 +39,17 @@ export function judgeWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readon
   return {
     faults: (groups.stuck ?? []).map(stuckFault),
     notes: [
-      ...note(groups.back, (names) => `a worker is back at ${names}`),
-      ...note(groups.unseen, (names) => `no worker is back yet at ${names}; check again in a minute`),
-      ...note(groups.paused, (names) => `no worker was awaited at the paused ${names}`),
+      ...note(groups.back, (names) => `a client resumed reading from ${names}`),
+      ...note(groups.unseen, (names) => `no client has resumed reading from ${names} yet; check again in a minute`),
+      ...note(groups.paused, (names) => `did not wait for clients of paused ${names}`),
       ...note(
         groups.seemBack,
-        (names) => `pulls of ${names} were cut off; a worker is back, but if there are several, check each`,
+        (names) => `pull requests on ${names} were interrupted; at least one client resumed, but check any others`,
       ),
       ...note(
         groups.notAwaited,
         (names) =>
-          `the workers of ${names} were not seen to return; restart those that take no messages within a minute`,
+          `could not confirm that clients of ${names} resumed; restart any that receive no messages within a minute`,
       ),
     ],
   };
@@ -58,11 +58,11 @@ export function judgeWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readon
 function stuckFault({ name, cutOff, isActive }: SeenWorkers): Fault {
   return isActive
     ? {
-        text: `the swap cut off ${countText(cutOff, "pull")} of consumer "${name}", and not all workers were seen to return`,
-        hint: "Restart all its workers, because the server does not say which are back.",
+        text: `the swap interrupted ${countText(cutOff, "pull request")} on consumer "${name}", and some clients may not have resumed`,
+        hint: "Restart all clients of the consumer. The server does not report which clients resumed.",
       }
     : {
-        text: `no worker has returned to consumer "${name}" within a minute`,
-        hint: "Restart its workers. Some clients stop or hang when a swap ends their pulls.",
+        text: `no client resumed reading from consumer "${name}" within a minute`,
+        hint: "Restart the consumer's clients. Some clients exit or hang when a swap interrupts their pull requests.",
       };
 }

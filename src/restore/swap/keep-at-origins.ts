@@ -51,11 +51,15 @@ export async function keepAtOrigins(api: JetStreamApi, copy: StreamConfig): Prom
   for (const { config: origin } of await interestOrigins(api, copy)) {
     await createKeeper(api, origin, { name: keeperOf(copy.name), description, lastsNs: keptNs }).catch(
       (error: unknown) => {
-        const text = `the interest stream "${origin.name}" would drop messages while "${copy.name}" is away`;
-        throw new RelightError("RESTORE_REFUSED", `${text}, and takes no consumer: ${asRelightError(error).message}`, {
-          context: { stream: copy.name },
-          hint: "Allow this user one more consumer on that stream.",
-        });
+        const text = `interest stream "${origin.name}" would discard messages while "${copy.name}" is being swapped`;
+        throw new RelightError(
+          "RESTORE_REFUSED",
+          `${text}, and creating a consumer to retain them failed: ${asRelightError(error).message}`,
+          {
+            context: { stream: copy.name },
+            hint: "Allow this user to create one more consumer on the origin stream.",
+          },
+        );
       },
     );
   }
@@ -73,14 +77,19 @@ export async function keepForCopies(api: JetStreamApi, origin: StreamConfig): Pr
   const listed = await api.streams().catch(ignoring());
   const copies = listed?.streams.filter(({ config }) => originsOf(config).some(({ name }) => name === origin.name));
   if (copies?.length === 0) return {};
-  const names = copies ? shortNameList(copies.map(({ config }) => `"${config.name}"`)) : "any stream that copies it";
+  const names = copies ? shortNameList(copies.map(({ config }) => `"${config.name}"`)) : "downstream streams";
   const keeper = { name: keeperOf(origin.name), description: keeperDescription, lastsNs: returnNs };
-  const hint = "Compare their messages with what the publishers have sent.";
+  const hint = "Check the downstream streams for missing messages.";
   return await createKeeper(api, origin, keeper).then(
-    (lastsMs) => ({ notes: [`it keeps its messages for ${spanText(lastsMs)}, until ${names} can copy again`] }),
+    (lastsMs) => ({
+      notes: [`messages are retained for ${spanText(lastsMs)} so that ${names} can resume replication`],
+    }),
     (error: unknown) => ({
       faults: [
-        { text: `${names} may miss messages, because it takes no consumer: ${asRelightError(error).message}`, hint },
+        {
+          text: `${names} may miss messages, because creating a consumer to retain them failed: ${asRelightError(error).message}`,
+          hint,
+        },
       ],
     }),
   );
@@ -105,7 +114,9 @@ export async function releaseOrigins(context: Context, api: JetStreamApi, copy: 
     if (!(await ask("INFO"))) continue;
     if ((await until(context, timings.reachOrigin, hasCaughtUp).catch(() => false)) && (await ask("DELETE"))) continue;
     const remove = shellCommand`nats consumer rm ${origin.name} ${name} --force`;
-    notes.push(`"${origin.name}" still keeps its messages for "${copy.name}"; once that has caught up: ${remove}`);
+    notes.push(
+      `"${origin.name}" is still retaining messages for "${copy.name}". After "${copy.name}" catches up, run: ${remove}`,
+    );
   }
   return notes;
 }
@@ -117,6 +128,6 @@ const freshNs = 2_000_000_000;
 export const foreignOriginWarnings = (copy: StreamConfig): string[] =>
   originsOf(copy).flatMap(({ name, external }) =>
     external
-      ? `if "${name}" is an interest stream${copy.mirror ? " or a work queue" : ""}, it drops what arrives during the swap, unless it has another consumer`
+      ? `if "${name}" is an interest stream${copy.mirror ? " or a work queue" : ""}, it discards messages published during the swap unless it has another consumer`
       : [],
   );

@@ -103,7 +103,7 @@ async function askServer(
     if (isFull && needed > freed) {
       return {
         code: "server-limits",
-        text: `the server or the account has no room for ${formatBytes(needed)}, which max_bytes and the archive take together`,
+        text: `not enough storage on the server or in the account: max_bytes plus the archive require ${formatBytes(needed)}`,
         hint: `Raise the limit, or pass ${Flag.streamConfig} with a smaller max_bytes.`,
       };
     }
@@ -111,8 +111,8 @@ async function askServer(
     const isInvalid = errCode === ApiErrorCode.invalidStreamConfig && originNames(config).length === 0;
     // A server that is newer than Relight gets the settings of a still newer one, and may not know them.
     if (isInvalid || errCode === ApiErrorCode.invalidJson) {
-      const text = `the server refuses the configuration: ${error.message}`;
-      return { code: "config", text, hint: `Pass ${Flag.streamConfig} with a corrected one.` };
+      const text = `the server rejected the stream configuration: ${error.message}`;
+      return { code: "config", text, hint: `Pass ${Flag.streamConfig} with a corrected configuration.` };
     }
   }
   return undefined;

@@ -100,13 +100,13 @@ export class NameKeeper {
     if (hasMet && this.#mayLoseFiles) return createdWithoutFiles(name);
     if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
       return undefined;
-    const cause = "Another program may have created it at the same moment";
-    return new RelightError("TIMEOUT", `the restore of "${name}" was not answered. ${cause}. No message is lost`, {
+    const cause = "Another client may have created the stream at the same time";
+    return new RelightError("TIMEOUT", `the restore of "${name}" timed out. ${cause}. No messages were lost`, {
       cause: error,
       context: { stream: name, isCollision: true },
       hint:
-        "Do not delete the stream: that can hang servers before 2.11.9. Pause your controller, restart the servers " +
-        "one at a time, and run the same command again.",
+        "Do not delete the stream, as this can hang nats-server versions before 2.11.9. Pause any stream controller, restart the servers " +
+        "one at a time, then rerun the command.",
     });
   }
 

@@ -37,7 +37,7 @@ export async function pauseMirrorOfQueue(context: Context, api: JetStreamApi, co
   const now = Date.parse(String(origin.ts)) || clockOf(context).now();
   const pause = async (): Promise<string | undefined> => {
     const feeder = await feederOf(api, name, copy);
-    if (!feeder) return "no consumer of the mirror can be paused";
+    if (!feeder) return "the mirror has no consumer that can be paused";
     const pause_until = new Date(now + keptMs).toISOString();
     await api.request(`CONSUMER.PAUSE.${name}.${feeder.name}`, { pause_until });
     const hasAll = async (): Promise<boolean> => {
@@ -45,17 +45,17 @@ export async function pauseMirrorOfQueue(context: Context, api: JetStreamApi, co
       const { state } = await api.streamInfo(copy.name);
       return sent.paused === true && (sent.num_ack_pending === 0 || state.last_seq >= sent.delivered.stream_seq);
     };
-    return (await until(context, timings.assignment, hasAll)) ? undefined : "the mirror does not come to rest";
+    return (await until(context, timings.assignment, hasAll)) ? undefined : "timed out waiting for the mirror to pause";
   };
   const why = await pause().catch((error: unknown) => {
     if (context.signal?.aborted) throw error;
     return asRelightError(error).message;
   });
   if (why === undefined || now - Date.parse(origin.state.last_ts) > idleMs) return;
-  const text = `the work queue "${name}" would drop messages that "${copy.name}" takes during its swap: ${why}`;
+  const text = `messages that "${copy.name}" mirrors from work queue "${name}" during the swap would be lost: ${why}`;
   throw new RelightError("RESTORE_REFUSED", text, {
     context: { stream: copy.name },
-    hint: `Stop the publishers of "${name}", wait a minute, and run this again.`,
+    hint: `Stop publishing to "${name}", wait a minute, then retry.`,
   });
 }
 
@@ -67,6 +67,6 @@ export async function resumeMirrorOfQueue(api: JetStreamApi, copy: StreamConfig)
   const resume = shellCommand`nats consumer resume ${name} ${feeder.name} --force`;
   return await api.request(`CONSUMER.PAUSE.${name}.${feeder.name}`, {}).then(
     () => [],
-    () => [`"${copy.name}" gets no messages until you run: ${resume}`],
+    () => [`mirror "${copy.name}" is still paused. To resume it: ${resume}`],
   );
 }

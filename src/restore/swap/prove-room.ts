@@ -53,27 +53,27 @@ export async function proveRoom(
     // Reservations can leave no room at all on a server that is nearly empty.
     const isSmall = bytes < smallRoomBytes;
     if (isSmall && (where !== unreserved || bytes === 0 || !isWell(live))) return;
-    const needs = `the restore of "${stream}" needs ${formatBytes(bytes)} ${where}`;
+    const needs = `restoring "${stream}" requires ${formatBytes(bytes)} ${where}`;
     const isEnough = await fits().catch((error: unknown) => {
       throwIfCancelled(context);
       if (isDiskFull(error)) {
-        const message = `${needs}, and the disk has no room for that; the stream was not changed`;
+        const message = `not enough disk space: ${needs}; the stream was not changed`;
         throw new RelightError("RESTORE_REFUSED", message, {
           context: { stream, bytes, isDiskFull: true },
           hint: makeRoom,
         });
       }
-      const text = `it is unknown whether there is room: ${needs}, and the test failed: ${asRelightError(error).message}`;
+      const text = `cannot check free storage (${asRelightError(error).message}); ${needs}`;
       if (!isSmall) context.onEvent?.({ kind: "notice", stream, text });
     });
     if (isEnough !== false) return;
-    throw new RelightError("RESTORE_REFUSED", `${needs}, and there is no room for that; nothing was changed`, {
+    throw new RelightError("RESTORE_REFUSED", `not enough storage: ${needs}; nothing was changed`, {
       context: { stream, bytes },
       hint: where === unreserved ? `Raise ${limit}, or lower the max_bytes of another stream.` : makeRoom,
     });
   };
   const within = `more within the server's ${limit}`;
-  const unreserved = `of the server's ${limit} that no max_bytes has reserved`;
+  const unreserved = `of unreserved ${limit} on the server`;
   if (api.connection.info?.cluster) {
     // With `max_bytes`, the servers have reserved its room already.
     if ((config.max_bytes ?? -1) > 0) return;
@@ -87,16 +87,13 @@ export async function proveRoom(
     await require(room.grows, within, async () => {
       if (await mayPlace(api, config, room.grows)) return true;
       if (room.unreserved !== undefined || (await isUnreserved(api, config, room.grows))) return false;
-      throw new RelightError(
-        "RESTORE_FAILED",
-        "other streams have reserved the room, which hides how much of it is used",
-      );
+      throw new RelightError("RESTORE_FAILED", "actual usage is hidden by the max_bytes reservations of other streams");
     });
     return;
   }
   await require(room.grows, within, () => mayReserve(api, config, room.grows));
   // The disk comes first: a stream that meets a full disk stops JetStream, and a restore only fails.
-  const where = room.stages > 0 ? `more on the server's disk, and within its ${limit}` : "more on the server's disk";
+  const where = room.stages > 0 ? `more on the server's disk and within its ${limit}` : "more on the server's disk";
   await require(onDisk, where, () => mayUnpack(context, job, stream, room));
   await require(room.grows, within, () => mayStore(context, api, config, room.grows));
 }
@@ -104,7 +101,7 @@ export async function proveRoom(
 /** A temporary stream could land on a server that is away. */
 const isWell = (live: StreamInfo): boolean => replicaLag(live, []).text === undefined;
 
-const makeRoom = `Make room on the server, or raise its limit. A restore with ${Flag.subject} or ${Flag.lastSeq} brings back only a part.`;
+const makeRoom = `Free up storage on the server or raise its limit. To restore only part of the stream, use ${Flag.subject} or ${Flag.lastSeq}.`;
 
 /** Asks to restore the live stream with so large a reservation that it stands for all that the account stores. */
 async function mayReserve(api: JetStreamApi, live: StreamConfig, bytes: number): Promise<boolean> {

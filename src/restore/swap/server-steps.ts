@@ -179,7 +179,7 @@ export class ServerSteps implements SwapSteps {
     const { overtaken } = done.outcome;
     // A consumer that a controller created first would repeat or skip messages.
     if (overtaken && isUnopened(holderOf(done.info)) && mayRestoreAgain(this.facts)) {
-      const message = `somebody else created consumers of "${this.#stream}" during its restore`;
+      const message = `another client created consumers on "${this.#stream}" during the restore`;
       throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken } });
     }
     this.facts.push({ kind: "restored", stream: markOf(done.info), done });

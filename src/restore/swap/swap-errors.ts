@@ -1,7 +1,7 @@
 import { asRelightError, isRelightError, RelightError, type RelightErrorOptions } from "../../errors.ts";
 import type { SetbackCause } from "./swap-facts.ts";
 
-export const againHint = "Run the same command again: it goes on from there.";
+export const againHint = "Rerun the command to resume.";
 
 /** The error, followed by what has become of the stream. */
 export function withOutcome(thrown: unknown, outcome: string, options: RelightErrorOptions = {}): RelightError {
@@ -33,31 +33,31 @@ export const isUnanswered = (error: unknown, stream: string): boolean =>
   isRelightError(error, "TIMEOUT") && String(error.context.subject).endsWith(`.RESTORE.${stream}`);
 
 export const planOutdated = (stream: string): RelightError =>
-  new RelightError("PLAN_OUTDATED", `"${stream}" was deleted or changed since the plan was made`, {
+  new RelightError("PLAN_OUTDATED", `stream "${stream}" was deleted or modified after the plan was created`, {
     context: { stream },
-    hint: "Run the command again for a new plan.",
+    hint: "Rerun the command to create a new plan.",
   });
 
 export const nameTaken = (stream: string): RelightError =>
-  new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, { context: { stream } });
+  new RelightError("STREAM_EXISTS", `stream "${stream}" already exists`, { context: { stream } });
 
 export const createdWithoutFiles = (stream: string): RelightError =>
   new RelightError(
     "SOURCE_CHANGED",
-    `another program created "${stream}" during its restore. The new stream may have no files, and lose what it receives. The old messages are in the safety backup`,
+    `another client created "${stream}" during the restore. The new stream may have no files on disk and may lose incoming messages. The original messages are in the safety backup`,
     {
       context: { stream, isCollision: true },
-      hint: "Pause that program, restart the server, and run the same command again.",
+      hint: "Pause the client that creates the stream, restart the server, then rerun the command.",
     },
   );
 
 export const stillChanging = (stream: string, isBlocked = true): RelightError =>
   isBlocked
-    ? new RelightError("SOURCE_CHANGED", `"${stream}" changed although its publishers were blocked`, {
+    ? new RelightError("SOURCE_CHANGED", `stream "${stream}" changed while publishes were blocked`, {
         context: { stream },
-        hint: "A controller may set its configuration back. Pause that for a moment, then run the command again.",
+        hint: "A controller may be reverting the stream configuration. Pause the controller, then retry.",
       })
-    : new RelightError("SOURCE_CHANGED", `"${stream}" is being written to, and its publishers cannot be blocked`, {
+    : new RelightError("SOURCE_CHANGED", `stream "${stream}" is receiving messages, and publishes cannot be blocked`, {
         context: { stream },
-        hint: "Stop the publishers, or allow this user to update the stream. Then run the command again.",
+        hint: "Stop the publishers or allow this user to update the stream, then retry.",
       });

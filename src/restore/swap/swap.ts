@@ -98,12 +98,12 @@ export class Swap {
     const error = allOf(facts, "gave-up")[0]?.error;
     const context = this.#places;
     if (order.isContinued)
-      return withOutcome(error, "the earlier restore is not finished either", {
+      return withOutcome(error, "the previous restore is still unfinished", {
         context,
         hint: this.#journal.wayBack(order.entry.config.name),
       });
     await this.#journal.withdraw(order.entry.config.name);
-    const outcome = this.putBack ? "the original stream was put back" : "nothing was changed";
+    const outcome = this.putBack ? "the stream was rolled back to its original state" : "nothing was changed";
     return withOutcome(error, [outcome, ...notes].join("; "), { context });
   }
 
@@ -117,13 +117,13 @@ export class Swap {
     // A creation has changed nothing that its restore has not cleared away or told.
     if (isCreation && !facts.some(({ kind }) => kind === "restored")) return error;
     if (isRelightError(error) && error.context.isCollision) return error;
-    if (!gaveUp) return withOutcome(error, `"${name}" is complete, but takes no messages yet`, options);
+    if (!gaveUp) return withOutcome(error, `"${name}" was restored but still rejects publishes`, options);
     const why = asRelightError(error).message;
     const outcome = hasDeleted(facts)
-      ? `the original stream could NOT be put back (${why}), but the safety backup has its messages`
-      : `"${name}" may be blocked now (${why}), but no message is lost`;
+      ? `rollback FAILED (${why}), but the original messages are in the safety backup`
+      : `"${name}" may still reject publishes (${why}), but no messages were lost`;
     const firstStep = isRelightError(error, "STREAM_EXISTS")
-      ? "Pause the program that keeps creating the stream. "
+      ? "Pause the client that keeps recreating the stream. "
       : "";
     return withOutcome(gaveUp.error, outcome, { ...options, hint: firstStep + options.hint });
   }

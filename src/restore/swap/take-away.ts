@@ -31,9 +31,13 @@ export async function takeCopyAway(context: Context, job: SwapJob, leaving: Leav
     return await takeAway(context, job, leaving);
   } catch (error) {
     const { code, message, hint } = asRelightError(error);
-    throw new RelightError(code, `the copy "${leaving.live.config.name}" could not be set aside: ${message}`, {
-      cause: error,
-      hint,
-    });
+    throw new RelightError(
+      code,
+      `failed to take downstream stream "${leaving.live.config.name}" offline for the swap: ${message}`,
+      {
+        cause: error,
+        hint,
+      },
+    );
   }
 }

@@ -130,9 +130,9 @@ export class Workers {
       return waiting.length === 0;
     };
     if ((await until(context, quickly, haveEnded)) || patience.withinMs === 0) return true;
-    this.#tell(`waiting up to ${patience.withinMs / 1000} s for the pulls of ${consumerNames(waiting)} to end`);
+    this.#tell(`waiting up to ${patience.withinMs / 1000} s for pull requests on ${consumerNames(waiting)} to finish`);
     if (!(await until(context, patience, haveEnded)))
-      this.#tell(`pulls of ${consumerNames(waiting)} still wait, and will be cut off`);
+      this.#tell(`pull requests on ${consumerNames(waiting)} are still pending and will be interrupted`);
     return true;
   }
 
@@ -215,8 +215,8 @@ export class Workers {
       waitsFor: async () => {
         await quickOnes;
         if (awaited().length === 0 || leftMs() <= 0) return undefined;
-        const what = `waiting up to ${Math.ceil(leftMs() / 1000)} s for the workers of ${consumerNames(awaited())}`;
-        return `the stream is open; ${what}, which is safe to interrupt`;
+        const what = `waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${consumerNames(awaited())} to resume`;
+        return `the stream is online; ${what} (safe to interrupt)`;
       },
       stop: () => {
         isStopped = true;
@@ -272,8 +272,8 @@ export class Workers {
     await retry(uncancelled(this.#context), timings.election, setting, gotNoAnswer).catch((error: unknown) => {
       if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
       this.#faults.push({
-        text: `consumer "${one.name}" still has the settings of the swap: ${error.message}`,
-        hint: "Give it the settings that its description names.",
+        text: `failed to restore the original configuration of consumer "${one.name}" after the swap: ${error.message}`,
+        hint: "Reapply the original settings, which are listed in the consumer's description.",
       });
     });
   }
@@ -298,17 +298,17 @@ export class Workers {
 
 /** A killed run has held it, and somebody has overwritten its description since. */
 const stillHeld = ({ stream_name: stream, name }: ConsumerInfo): Fault => ({
-  text: `consumer "${name}" has the max_expires of the hold, 1 ms, and so refuses every pull`,
-  hint: `Give it its own max_expires and inactive_threshold again: ${shellCommand`nats consumer edit ${stream} ${name} --interactive`}`,
+  text: `consumer "${name}" rejects all pull requests because an interrupted swap left max_expires set to 1 ms`,
+  hint: `Restore the consumer's original max_expires and inactive_threshold: ${shellCommand`nats consumer edit ${stream} ${name} --interactive`}`,
 });
 
 function stillKept({ stream_name: stream, name, config }: ConsumerInfo): Fault {
   const lasts = spanText(Number(config.inactive_threshold) / 1e6);
   return {
-    text: `no worker was seen to return to consumer "${name}", which the server deletes after ${lasts} without one`,
+    text: `no client activity detected on consumer "${name}"; the server will delete it after ${lasts} of inactivity`,
     hint: isKept(config)
-      ? `See that its worker runs. This gives it its own settings back, which a worker may need to start: ${shellCommand`relight undo ${stream} --cancel`}`
-      : "Restart its worker.",
+      ? `Make sure the consumer's client is running. If the client needs the original consumer configuration to start, run: ${shellCommand`relight undo ${stream} --cancel`}`
+      : "Restart the consumer's client.",
   };
 }
 

@@ -168,18 +168,18 @@ async function firstMisfit(
 }
 
 const outOfOrder = (stream: string): RelightError =>
-  new RelightError("RESTORE_REFUSED", `"${stream}" has some messages of this backup, but not in their order`, {
+  new RelightError("RESTORE_REFUSED", `stream "${stream}" contains messages from this backup in a different order`, {
     context: { stream },
-    hint: `A merge could double them. Restore the backup beside the stream: ${Flag.ifExists} side-by-side`,
+    hint: `A merge could create duplicates. Restore the backup to a separate stream: ${Flag.ifExists} side-by-side`,
   });
 
 const unrecognisable = (stream: string): RelightError =>
   new RelightError(
     "RESTORE_REFUSED",
-    `a restore gave the messages of "${stream}" new times, so it may have those of this backup`,
+    `cannot tell whether "${stream}" already contains the messages in this backup, because an earlier restore changed their timestamps`,
     {
       context: { stream },
-      hint: `A merge could double them. Restore the backup beside the stream: ${Flag.ifExists} side-by-side`,
+      hint: `A merge could create duplicates. Restore the backup to a separate stream: ${Flag.ifExists} side-by-side`,
     },
   );
 

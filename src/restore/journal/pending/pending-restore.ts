@@ -67,27 +67,27 @@ export function formatNote(restore: PendingRestore): string {
   const { stream, before, account, server, since, command } = restore;
   const where = `${server.cluster ?? server.name ?? server.address}${account === null ? "" : `, account ${account}`}`;
   const merging = [
-    `An undo or merge began at ${since}, on ${where}.`,
-    "If it is no longer running, it was killed. This command finishes it, and loses no message:",
+    `An undo or merge started at ${since} on ${where}.`,
+    "If the process is no longer running, it was interrupted. Resume it without data loss:",
   ];
   const what = before
     ? [
-        `A restore began to replace it at ${since}, on ${where}.`,
-        "If that restore is no longer running, it was killed. This command brings back the original stream",
-        `(${before.messages} messages, up to sequence ${before.streamLastSequence}). It does not change a stream that is complete:`,
+        `A restore started replacing the stream at ${since} on ${where}.`,
+        "If the process is no longer running, it was interrupted. The command below recovers the original stream",
+        `(${before.messages} messages, up to sequence ${before.streamLastSequence}). A complete stream is left unchanged:`,
       ]
     : [
-        `A restore began to make it at ${since}, on ${where}.`,
-        "If that restore is no longer running, it was killed. This command restores it again:",
+        `A restore started creating the stream at ${since} on ${where}.`,
+        "If the process is no longer running, it was interrupted. Rerun the restore:",
       ];
   return [
-    `The stream "${visibleText(stream)}" may be missing or half-made.`,
+    `The stream "${visibleText(stream)}" may be missing or incomplete.`,
     "",
     ...(restore.merge ? merging : what),
     "",
     `  ${command}`,
     "",
-    "Relight removes this file once the stream is complete. The line below is for Relight.",
+    "Relight deletes this file when the stream is complete. Do not edit the line below.",
     visibleJson({ relightDebt: version, ...restore }),
     "",
   ].join("\n");
@@ -114,9 +114,9 @@ export const unfinished = new Set<PendingRestore>();
 export function unfinishedText(pending: Iterable<PendingRestore>): string {
   return [...pending]
     .map(({ stream, before, command, note }) => {
-      const what = before ? "is deleted or half-made on the server" : "may be half-made on the server";
-      const kept = note === null ? "" : `   this note is also in ${note}\n`;
-      return `relight: "${stream}" ${what}; to bring it back: ${command}\n${kept}`;
+      const what = before ? "is missing or incomplete on the server" : "may be incomplete on the server";
+      const kept = note === null ? "" : `   These instructions are also saved in ${note}\n`;
+      return `relight: stream "${stream}" ${what}. To recover it: ${command}\n${kept}`;
     })
     .join("");
 }

@@ -108,6 +108,6 @@ export class SafetyBackups {
         because = error.message;
       }
     }
-    throw new RelightError("INTERNAL", "there is no place for safety backups");
+    throw new RelightError("INTERNAL", "no location available for the safety backup");
   }
 }

@@ -111,9 +111,9 @@ async function isOneDisk(path: string, parent: string): Promise<boolean> {
 }
 
 function noPlace(path: string): RelightError {
-  return new RelightError("FILE_SYSTEM", `cannot write a safety backup next to ${path}; nothing was touched`, {
+  return new RelightError("FILE_SYSTEM", `cannot write a safety backup next to ${path}; nothing was changed`, {
     context: { path },
-    hint: `Choose another directory with ${Flag.safetyDir} DIR.`,
+    hint: `Specify another directory with ${Flag.safetyDir} DIR.`,
   });
 }
 

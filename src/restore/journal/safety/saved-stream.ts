@@ -27,4 +27,4 @@ export const placeFields = (place: SavedPlace): { readonly safety?: string; read
   "directory" in place ? { safety: place.directory } : { safetySnapshot: place.snapshot };
 
 export const placeText = (place: SavedPlace): string =>
-  "directory" in place ? place.directory : `the held snapshot ${place.snapshot}`;
+  "directory" in place ? place.directory : `snapshot ${place.snapshot}`;

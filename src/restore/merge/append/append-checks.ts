@@ -6,27 +6,27 @@ import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import { holderOf } from "../../../jetstream/holder.ts";
 import { limitOf, overwritesMessages } from "../../../jetstream/limit-of.ts";
 import { republishOf } from "../../../jetstream/republish-of.ts";
-import { formatBytes, shortNameList } from "../../../text/text.ts";
+import { countText, formatBytes, shortNameList } from "../../../text/text.ts";
 import type { Fault } from "../../plan/fault.ts";
 import { copyName, type LiveCopy } from "../../plan/live-copies.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 
-const refusal = (text: string, hint = `A swap brings them back: pass ${Flag.noAppend}.`): Refusal => ({
+const refusal = (text: string, hint = `Pass ${Flag.noAppend} to rebuild the stream instead.`): Refusal => ({
   code: "append",
-  text: `the messages cannot be appended: ${text}`,
+  text: `cannot append the lost messages: ${text}`,
   hint,
 });
 
 /** Why no message can be appended to this stream. Pure. */
 export function streamRefusal({ config }: StreamInfo, isBeingSwapped: boolean): Refusal | undefined {
   if (isBeingSwapped || holderOf({ config }).stage)
-    return refusal("a swap has begun", `Finish that: leave out ${Flag.append}.`);
-  if (config.mirror) return refusal("a mirror takes messages only from its origin");
+    return refusal("a swap of the stream has already started", `Omit ${Flag.append} to finish the swap.`);
+  if (config.mirror) return refusal("a mirror only accepts messages from its origin stream");
   if (config.sealed) return refusal("the stream is sealed");
   if (!config.subjects?.length) return refusal("the stream has no subjects");
-  if (config.no_ack === true) return refusal("the stream acknowledges nothing, so nothing would show what it has got");
-  if (config.allow_msg_counter === true) return refusal("a counter would count each of them again");
+  if (config.no_ack === true) return refusal("the stream has no_ack set, so publishes cannot be confirmed");
+  if (config.allow_msg_counter === true) return refusal("they would increment the stream's counters again");
   return undefined;
 }
 
@@ -40,13 +40,13 @@ export function messageChecker(
   const transformed = dest ? new SubjectPattern(src || ">") : undefined;
   const most = Math.min(maxPayload, limitOf(config.max_msg_size));
   const reasonAgainst = ({ subject, headers }: Message, bytes: number): string | undefined => {
-    if (!isText(subject)) return "has a subject that is not UTF-8";
+    if (!isText(subject)) return "has a subject that is not valid UTF-8";
     if (!subjects.some((one) => one.covers(subject)))
-      return `has the subject ${subject}, which the stream does not take`;
-    if (transformed?.covers(subject)) return `has the subject ${subject}, which subject_transform would change`;
+      return `has subject ${subject}, which does not match the stream's subjects`;
+    if (transformed?.covers(subject)) return `has subject ${subject}, which subject_transform would rewrite`;
     if (fieldOf(headers, "Nats-Schedule") !== undefined)
-      return "is a schedule, which would take the place of a newer one";
-    return bytes > most ? `would be larger than ${formatBytes(most)} with its new headers` : undefined;
+      return "is a message schedule and would replace a newer schedule";
+    return bytes > most ? `would exceed ${formatBytes(most)} with the added headers` : undefined;
   };
   return (message, bytes) => {
     const reason = reasonAgainst(message, bytes);
@@ -56,27 +56,24 @@ export function messageChecker(
 
 export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): Refusal =>
   refusal(
-    `with its new headers, message ${sequence} would be too large for "${name}", which gets it too`,
-    `Raise max_msg_size there by 500 bytes. Or a swap brings them back: pass ${Flag.noAppend}.`,
+    `with the added headers, message ${sequence} would be too large for downstream stream "${name}"`,
+    `Raise max_msg_size of "${name}" by 500 bytes, or pass ${Flag.noAppend} to rebuild the stream instead.`,
   );
 
 export const lastValueRefusal = ({ name }: StreamConfig): Refusal =>
-  refusal(
-    `"${name}" gets them too, and keeps one value for each subject, so old ones would replace its live ones`,
-    `A swap brings them back: pass ${Flag.noAppend}.`,
-  );
+  refusal(`downstream stream "${name}" keeps one value per subject, so old values would overwrite current values`);
 
 export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
   refusal(
-    `"${name}" gets them too, has no room for them all, and refuses or drops live messages when it is full`,
-    `Raise its limits. Or a swap brings them back: pass ${Flag.noAppend}.`,
+    `downstream stream "${name}" would exceed its limits and then reject or discard current messages`,
+    `Raise the limits of "${name}", or pass ${Flag.noAppend} to rebuild the stream instead.`,
   );
 
 /** An interest stream acknowledges such messages, and keeps none. */
 export const unwantedRefusal = (count: number): Refusal =>
   refusal(
-    `no consumer wants ${count} of them, so the interest stream would drop those`,
-    "Create its consumers, and run this again.",
+    `the interest stream would discard ${countText(count, "message")} with no matching consumer`,
+    "Create the stream's consumers, then retry.",
   );
 
 interface SetOff {
@@ -92,14 +89,20 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
   const { dest } = republishOf(config);
   const names = shortNameList(copies.map((name) => `"${name}"`));
   return [
-    ...(dest ? [`the stream republishes each of them to ${dest} again`] : []),
-    ...(copies.length > 0 ? [`its copies get them as new messages, also if they have the old ones: ${names}`] : []),
-    ...(dest || copies.length > 0
-      ? ["a stream that gets them again needs room for them, or its limits remove older messages"]
+    ...(dest ? [`appended messages are republished to ${dest} again`] : []),
+    ...(copies.length > 0
+      ? [
+          `mirrors and sourcing streams receive appended messages as new messages, even if they have the originals: ${names}`,
+        ]
       : []),
-    ...(overwritesMessages(config) ? ["whoever reads the last message of a subject may get an old one"] : []),
-    ...(hasRollups ? ["they lose their Nats-Rollup headers, which would delete newer messages"] : []),
-    ...(config.max_age ? ["max_age starts again for them"] : []),
+    ...(dest || copies.length > 0
+      ? ["downstream streams need capacity for the appended messages, or their limits will remove older messages"]
+      : []),
+    ...(overwritesMessages(config) ? ["clients that read the last message on a subject may get an old value"] : []),
+    ...(hasRollups
+      ? ["Nats-Rollup headers are removed from appended messages so that newer messages are not deleted"]
+      : []),
+    ...(config.max_age ? ["max_age restarts for appended messages"] : []),
   ];
 }
 
@@ -112,18 +115,26 @@ export function copiesAhead(
   { state, created }: StreamInfo,
   { wasCreatedAnew, sourcesBeginAgain }: { readonly wasCreatedAnew: boolean; readonly sourcesBeginAgain: boolean },
 ): Fault[] {
-  const hint = `A swap (${Flag.noAppend}) avoids that. After an append, create the copy again if it needs those messages.`;
+  const hint = `Pass ${Flag.noAppend} to avoid skipped messages. After an append, recreate the downstream stream if it needs them.`;
   return copies.flatMap((copy): Fault[] => {
     const { kind, seen, info } = copy;
     if (kind === "source" && wasCreatedAnew && sourcesBeginAgain) return [];
-    const its = `its copy "${copyName(copy)}"`;
+    const downstream = `downstream stream "${copyName(copy)}"`;
     if (seen > state.last_seq)
-      return [{ text: `${its} has seen sequence ${seen} before, and so skips the messages up to that one`, hint }];
+      return [
+        {
+          text: `${downstream} has already reached sequence ${seen} and will skip all messages up to that sequence`,
+          hint,
+        },
+      ];
     const hasOneOrigin = kind === "mirror" || (info.config.sources?.length === 1 && !info.config.subjects?.length);
     const isOlder = info.state.messages > 0 && Date.parse(info.state.first_ts) < Date.parse(created);
     if (!wasCreatedAnew || !hasOneOrigin || !isOlder) return [];
     return [
-      { text: `${its} has messages of the earlier stream, and has skipped the new ones with their sequences`, hint },
+      {
+        text: `${downstream} contains messages from before the stream was recreated, and skipped new messages with the same sequence numbers`,
+        hint,
+      },
     ];
   });
 }

@@ -82,7 +82,7 @@ export async function appendMessages(
       const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
       if (isRelightError(error, "LOCKED", "PLAN_OUTDATED")) throw error;
       if (!isPassing || isOver) {
-        const outcome = `at least ${back} of ${planned.sequences.count} messages are back, and nothing was deleted`;
+        const outcome = `at least ${back} of ${planned.sequences.count} messages were restored and nothing was deleted`;
         throw withOutcome(error, outcome, hasOwnHint(error) ? {} : { hint: againHint });
       }
       await pause(context, timings.election.longestPauseMs);
@@ -97,7 +97,7 @@ const hasOwnHint = (error: unknown): boolean =>
 const noRoomLeft = (stream: string, count: number): RelightError =>
   new RelightError(
     "NO_ROOM_LEFT",
-    `"${stream}" has got new messages since the plan, so its limits have no room for ${countText(count, "old one")}; it is full now, so new messages are refused or remove live ones`,
+    `stream "${stream}" filled up after the plan was created, so ${countText(count, "lost message")} could not be restored; new messages will be rejected or will evict existing messages`,
     { context: { stream } },
   );
 
@@ -190,10 +190,10 @@ async function requireReaders(
   const names = new Set(await api.consumerNames(stream));
   const gone = planned.consumers.filter(({ name, gets }) => gets > 0 && !names.has(name));
   if (gone.length === 0) return;
-  const text = `"${stream}" lacks ${consumerNames(gone)}, so the interest stream would drop the messages`;
+  const text = `interest stream "${stream}" is missing ${consumerNames(gone)} and would discard the restored messages`;
   throw new RelightError("RESTORE_REFUSED", [text, ...faults.map((fault) => fault.text)].join("; "), {
     context: { stream },
-    hint: "Create its consumers, and run this again.",
+    hint: "Create the stream's consumers, then retry.",
   });
 }
 
@@ -240,8 +240,8 @@ async function createConsumers({ api }: Session, planned: PlannedAppend, { confi
     await api
       .request(`CONSUMER.CREATE.${config.name}.${consumer.name}`, { stream_name: config.name, config: made })
       .catch((error: unknown) => {
-        const text = `consumer "${consumer.name}" is not back: ${asRelightError(error).message}`;
-        faults.push({ text, hint: "Remove that cause. Then restart its application, or create it again." });
+        const text = `failed to restore consumer "${consumer.name}": ${asRelightError(error).message}`;
+        faults.push({ text, hint: "Fix the error, then recreate the consumer or restart its application." });
       });
   }
   return faults;

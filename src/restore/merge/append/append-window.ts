@@ -86,9 +86,9 @@ export class AppendWindow implements Disposable {
     const { stream, seq, error } = ackIn(payload);
     if (this.#stored.get(reply) !== 0 || (!stream && !error?.err_code)) return;
     if (seq && stream !== this.#stream) {
-      this.#fail(mapped(Number(reply.split(".").at(-1)), "its subject", `in "${stream}", as sequence ${seq}`));
+      this.#fail(mapped(Number(reply.split(".").at(-1)), "the message subject", `in "${stream}", as sequence ${seq}`));
     } else if (error) {
-      const message = `the server refused message ${reply.split(".").at(-1)}: ${error.description}`;
+      const message = `the server rejected message ${reply.split(".").at(-1)}: ${error.description}`;
       const code = busy.includes(error.err_code) ? "TIMEOUT" : "RESTORE_FAILED";
       this.#fail(new RelightError(code, message, { context: { stream: this.#stream, errCode: error.err_code } }));
     } else if (seq) {
@@ -98,7 +98,7 @@ export class AppendWindow implements Disposable {
   }
 
   #unanswered(): RelightError {
-    return new RelightError("TIMEOUT", `"${this.#stream}" does not acknowledge the messages`);
+    return new RelightError("TIMEOUT", `timed out waiting for publish acknowledgements from stream "${this.#stream}"`);
   }
 
   #fail(error: RelightError): void {

@@ -129,7 +129,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     return { name, from, gets, twice: appendedRepeats + liveRepeats, ...(liveRepeats > 0 && { liveRepeats }) };
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
-  const notBack = `${consumerNames(staysGone)}: lost with the earlier stream, and only a swap brings that back`;
+  const notBack = `an append cannot restore ${consumerNames(staysGone)}, deleted with the original stream; only a swap can`;
   const { state } = live.info;
   const { reach } = receivers;
   const after = {
@@ -152,11 +152,11 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
       ...appendWarnings({ config, copies: copies.filter((name) => reach.get(name)?.messages !== 0), hasRollups }),
       ...expiryWarnings(comingBack, config),
       ...(staysGone.length > 0 ? [notBack] : []),
-      ...(replaced.length > 0
-        ? [`${consumerNames(replaced)}: not brought back, because a newer consumer has some of the same subjects`]
-        : []),
+      ...(replaced.length > 0 ? [`skipped ${consumerNames(replaced)} (subjects overlap with a newer consumer)`] : []),
       ...(config.retention === "workqueue" && unwanted > 0
-        ? [`no consumer takes ${unwanted} of the jobs, so those wait until one is created`]
+        ? [
+            `no consumer matches ${unwanted} of the restored messages; they stay queued until a matching consumer is created`,
+          ]
         : []),
     ],
   };
@@ -194,24 +194,26 @@ function roomRefusals(
   const refusalsOf = (of: StreamConfig, decodedBytes: number, within: AccountInfo): Refusal[] =>
     limitRefusals({ ...of, max_bytes: -1 }, { decodedBytes, consumers: [] }, within, undefined);
   const own = refusalsOf(config, bytes, account).flatMap((one) => {
-    if (one.code === "account-streams") return { ...one, text: `an append needs a temporary stream, but ${one.text}` };
+    if (one.code === "account-streams")
+      return { ...one, text: `an append requires a temporary stream, but ${one.text}` };
     return one.code === "account-storage" ? one : [];
   });
   if (own.length > 0) return own;
   let filled = withStream(account, config, bytes, undefined);
   for (const other of growth.filter((one) => one.bytes > 0)) {
     const full = refusalsOf(other.config, other.bytes, filled).find(({ code }) => code === "account-storage");
-    if (full) return [{ ...full, text: `"${other.config.name}" gets the messages too, and then ${full.text}` }];
+    if (full)
+      return [{ ...full, text: `downstream stream "${other.config.name}" also receives the messages: ${full.text}` }];
     filled = withStream(filled, other.config, other.bytes, undefined);
   }
   return [];
 }
 
 function expiryWarnings(comingBack: readonly ArchivedConsumer[], stream: StreamConfig): string[] {
-  const loss = stream.retention === "interest" ? ", and then drops the messages that no other consumer waits for" : "";
+  const loss = stream.retention === "interest" ? " and then discard messages that no other consumer needs" : "";
   return [...Map.groupBy(comingBack, (one) => ownIdleLimit(one, stream))].flatMap(([limit, alike]) =>
     limit === undefined
       ? []
-      : `the server deletes ${consumerNames(alike)} after ${spanText(limit / 1e6)} without a worker${loss}`,
+      : `the server will delete ${consumerNames(alike)} after ${spanText(limit / 1e6)} of inactivity${loss}`,
   );
 }

@@ -109,7 +109,7 @@ export const removeReceipts = ({ api }: Session, stream: string): Promise<void> 
 export function keptReceiptsNote(stream: string): string {
   const name = interimNames.receipts(stream);
   const remove = shellCommand`nats stream rm ${name} --force`;
-  return `no repository has a record of this, so the stream "${name}" keeps later runs from adding them twice. Once that backup is gone: ${remove}`;
+  return `this append is not recorded in a repository, so stream "${name}" was kept to prevent duplicates on a rerun. After you delete the backup, remove the stream: ${remove}`;
 }
 
 /** One run's hold on the receipts. Each step expects the one before it, so a run notices that another has taken over. */
@@ -166,14 +166,14 @@ export class Receipts {
     const { seq, error } = ackIn(answer.data);
     const context = { stream: this.#stream, errCode: error?.err_code };
     if (error?.err_code === ApiErrorCode.wrongLastSequence) {
-      throw new RelightError("LOCKED", `another process has taken over appending to "${this.#stream}"`, {
+      throw new RelightError("LOCKED", `another process is now appending to "${this.#stream}"`, {
         context,
-        hint: "Let it end. If it was killed, run this command again: it adds nothing twice.",
+        hint: "Wait for the other process to finish. If it was interrupted, rerun this command. No duplicates will be added.",
       });
     }
     if (error || !seq) {
-      const reason = error?.description ?? "another program has answered";
-      throw new RelightError("RESTORE_FAILED", `the server does not store the receipts: ${reason}`, { context });
+      const reason = error?.description ?? "unexpected reply from another client";
+      throw new RelightError("RESTORE_FAILED", `failed to record the progress of the append: ${reason}`, { context });
     }
     this.#lastStep = seq;
   }

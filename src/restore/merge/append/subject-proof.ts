@@ -31,9 +31,7 @@ export class SubjectProof {
   /** What is unknown, for the result. */
   get notes(): readonly string[] {
     if (this.#unread.size === 0) return [];
-    return [
-      `it is unknown whether the account maps ${shortNameList([...this.#unread])}: no message could be read back`,
-    ];
+    return [`cannot check for subject mappings on ${shortNameList([...this.#unread])}: no message could be read back`];
   }
 
   /** Reads a stored message back. A worker may have taken it already. Throws RESTORE_FAILED if it has another subject. */
@@ -50,7 +48,11 @@ export class SubjectProof {
 
 /** `where`: where the server has stored the message. */
 export const mapped = (sequence: number, subject: string, where: string): RelightError =>
-  new RelightError("RESTORE_FAILED", `the account maps ${subject}, so message ${sequence} was stored ${where}`, {
-    context: { isMapped: true },
-    hint: `Delete that message. A swap publishes nothing: pass ${Flag.noAppend}.`,
-  });
+  new RelightError(
+    "RESTORE_FAILED",
+    `a subject mapping applies to ${subject}, so message ${sequence} was stored ${where}`,
+    {
+      context: { isMapped: true },
+      hint: `Delete the misrouted message, then pass ${Flag.noAppend} to rebuild the stream without publishing.`,
+    },
+  );

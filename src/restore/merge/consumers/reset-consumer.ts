@@ -35,7 +35,7 @@ export async function resetConsumer(
   const live = await findConsumer(api, stream, name);
   if ((live === undefined) !== (move.from === null)) throw planOutdated(stream);
   if (live && kept && live.delivered.stream_seq >= kept.least) {
-    return [`consumer "${name}" has reached that position by itself, and was left there`];
+    return [`consumer "${name}" had already reached the target position and was not reset`];
   }
   if (!live) await createPaused(context, api, now, move);
   try {
@@ -51,7 +51,10 @@ export async function resetConsumer(
   }
   // A client that has lost its consumer may wait for a missed heartbeat, or have ended.
   if (!live)
-    return [...(await resume(api, stream, move)), "restart its workers if they take no messages within a minute"];
+    return [
+      ...(await resume(api, stream, move)),
+      "restart the consumer's clients if they receive no messages within a minute",
+    ];
   return goneOnNotes(move, live);
 }
 
@@ -62,8 +65,8 @@ export function withSwapOffer(error: unknown, stream: string, choices: Choices):
   if (!consumer || !(isServerFailure || gotNoAnswer(error))) return error;
   const typed = [Flag.noAppend, ...(keepOrder ? [Flag.keepOrder] : [])];
   const command = suggested`relight undo ${stream} --consumer ${consumer.name} --at ${consumer.at} --safety-dir ${safetyDirectory} ${{ typed }}`;
-  const offer = "Or rebuild the stream with a swap, which keeps every message but blocks publishers while it runs:";
-  return new RelightError(error.code, `could not reset consumer "${consumer.name}": ${error.message}`, {
+  const offer = "Alternatively, rebuild the stream. This keeps all messages but temporarily rejects publishes:";
+  return new RelightError(error.code, `failed to reset consumer "${consumer.name}": ${error.message}`, {
     cause: error,
     context: error.context,
     hint: hintWith`${hintOf(error)} ${offer} ${command}`,
@@ -73,7 +76,7 @@ export function withSwapOffer(error: unknown, stream: string, choices: Choices):
 /** What a consumer repeats beyond its plan. `last`: the consumer just before it was moved. Pure. */
 export function goneOnNotes({ name, kept, from }: ConsumerMove, last: ConsumerInfo | undefined): readonly string[] {
   const more = kept || !last ? 0 : last.delivered.stream_seq - (from ?? 0);
-  const text = `consumer "${name}" had gone on since the plan, so it gets up to ${countText(more, "more message")} again`;
+  const text = `consumer "${name}" advanced after the plan was created, so up to ${countText(more, "more message")} will be redelivered`;
   return more > 0 ? [text] : [];
 }
 
@@ -101,13 +104,15 @@ async function resume(api: JetStreamApi, stream: string, { name, config }: Consu
     return [];
   } catch (error) {
     if (!isRelightError(error)) throw error;
-    return [`consumer "${name}" starts to deliver in ${pausedMs / 1000} s: ${error.message}`];
+    return [
+      `consumer "${name}" will stay paused for up to ${pausedMs / 1000} s because resuming it failed: ${error.message}`,
+    ];
   }
 }
 
 const notMoved = (stream: string, { name, position }: ConsumerMove, got: number | undefined): RelightError =>
   new RelightError(
     "RESTORE_FAILED",
-    `consumer "${name}" should go on at sequence ${position + 1}, but the server says ${got ?? "nothing of that"}`,
-    { context: { stream }, hint: "Run the same command again." },
+    `expected consumer "${name}" to resume at sequence ${position + 1}, but the server reported ${got ?? "no sequence"}`,
+    { context: { stream }, hint: "Rerun the command." },
   );

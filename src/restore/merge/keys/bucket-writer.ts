@@ -20,7 +20,7 @@ import { withoutExpectingNew } from "./entry-headers.ts";
 export type NotWritten = Omit<LeftKey, "key"> | undefined;
 
 export const failed = (reason: string): NotWritten => ({ outcome: "failed", reason });
-export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "it was changed after the plan was made" };
+export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "modified after the plan was created" };
 
 const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
 
@@ -72,7 +72,7 @@ export class BucketWriter {
       }
       if (!error || !busyCodes.includes(error.err_code)) return refusalOf(error);
       isBusy = true;
-      throw new RelightError("TIMEOUT", `the server stays busy: ${error.description}`);
+      throw new RelightError("TIMEOUT", `the server is still busy: ${error.description}`);
     };
     const isPassing = (error: unknown): boolean => {
       if (!isRelightError(error, ...noAnswer) || this.#api.connection.isClosed()) return false;
@@ -92,7 +92,7 @@ export class BucketWriter {
     const timeout = transferMs(this.#api, payload.length);
     const { name } = this.#info.config;
     if (headers.length + payload.length > maxPayloadOf(this.#api)) {
-      return { code: 400, description: "a message is larger than max_payload" };
+      return { code: 400, description: "message exceeds max_payload" };
     }
     const answer = await connection
       .request(this.#route + subject, payload, { timeout, ...rawHeaders(headers) })
@@ -102,7 +102,8 @@ export class BucketWriter {
     const ack = ackIn(answer.data);
     if (ack.error) return ack.error;
     // A program that listens to the bucket's subjects may answer first.
-    if (ack.stream !== name) throw new RelightError("TIMEOUT", `the answer to ${subject} is not from "${name}"`);
+    if (ack.stream !== name)
+      throw new RelightError("TIMEOUT", `the reply on ${subject} did not come from stream "${name}"`);
     this.#options.onStored(payload.length);
     return undefined;
   }
@@ -117,7 +118,10 @@ export class BucketWriter {
   /** Whether the newest entry of a subject has this payload. */
   async #isLast(subject: string, payload: Uint8Array): Promise<boolean> {
     if (messageGetBytes(payload.length) > linkLimit(this.#api, this.#info)) {
-      throw new RelightError("RESTORE_FAILED", `${subject} was not answered in time, and is too large to read back`);
+      throw new RelightError(
+        "RESTORE_FAILED",
+        `the write to ${subject} timed out, and the value is too large to verify`,
+      );
     }
     const last = await getMessage(this.#api, this.#info.config.name, { last_by_subj: subject });
     return last !== undefined && Buffer.from(last.data ?? "", "base64").equals(payload);
@@ -125,4 +129,4 @@ export class BucketWriter {
 }
 
 const refusalOf = (error: ApiErrorBody | undefined): NotWritten =>
-  error && failed(`the server refused it: ${error.description ?? `error ${error.code}`}`);
+  error && failed(`rejected by the server: ${error.description ?? `error ${error.code}`}`);

@@ -85,8 +85,8 @@ export class DeletedByAccident {
     }
     if (skipped.length > 0) {
       warnings.push(
-        `the mass deletion may also have removed ${describe(skipped.map(({ key }) => key))}, so the loss will stay open; ` +
-          `restore them with an undo with ${Flag.key} '${allKeysPattern(kind)}', or release the loss`,
+        `the mass deletion may also have removed ${describe(skipped.map(({ key }) => key))}, so the data loss will remain unresolved; ` +
+          `to resolve it, run undo with ${Flag.key} '${allKeysPattern(kind)}' or run release`,
       );
     }
     return warnings;

@@ -39,19 +39,19 @@ export function deletionDoubts(
     0,
   );
   const advice = (ms: number): string =>
-    `pass ${Flag.at} ${new Date(ms).toISOString()}; add ${Flag.key} to keep the later writes of other ${word}s`;
+    `pass ${Flag.at} ${new Date(ms).toISOString()} (add ${Flag.key} to leave other ${word}s unchanged)`;
   const warnings: string[] = [];
   if (stale.length > 0) {
     warnings.push(
-      `${countText(stale.length, word)} may get too old a value: ${countText(unseen.count, "later write")} before the deletion ${unseen.count === 1 ? "is" : "are"} in no backup; ` +
-        `for all as they were at one moment, ${advice(backedUp + 1)}`,
-      `any ${word} that those writes created stays deleted; if a follower ran then, pass ${Flag.at} with a time just before the accident`,
+      `${countText(stale.length, word)} may be restored to an outdated value, because ${countText(unseen.count, "write")} before the deletion ${unseen.count === 1 ? "was" : "were"} not backed up. ` +
+        `For a consistent point in time, ${advice(backedUp + 1)}`,
+      `${word}s created between the last backup and the deletion may stay deleted; if continuous backup was running, pass ${Flag.at} with a time just before the deletion`,
     );
   }
   if (lastWords.length > 0) {
     warnings.push(
-      `${countText(lastWords.length, word)} will get a value from just before the deletion, which the accident itself may have written; ` +
-        `for all as they were before that, ${advice(earliest - 1)}`,
+      `${countText(lastWords.length, word)} will be restored to a value written just before the deletion, possibly by the same faulty client. ` +
+        `To restore the earlier values, ${advice(earliest - 1)}`,
     );
   }
   return warnings;

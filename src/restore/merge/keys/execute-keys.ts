@@ -39,7 +39,7 @@ export async function executeKeys(
   const info = await api.streamInfo(stream);
   if (info.created !== prepared.info.created) {
     // A new bucket counts its revisions from 1, so a write could meet the expected one by chance.
-    throw new RelightError("PLAN_OUTDATED", `"${stream}" was created again after the plan was made`);
+    throw new RelightError("PLAN_OUTDATED", `stream "${stream}" was recreated after the plan was created`);
   }
   // Clients have gone on writing while the plan was shown.
   const refusals = roomRefusals({ kind, info, writes: writes.map(({ old }) => old?.entry) });
@@ -80,7 +80,7 @@ export async function executeKeys(
     const count = Object.values(written).reduce((sum, one) => sum + one);
     const isUnknown = ["TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"].includes(error.code);
     const howFar = `${groupDigits(count)} of ${countText(writes.length, entryWord(kind))} of "${stream}"`;
-    const again = "Run the same command again: it writes only what is still missing.";
+    const again = "Rerun the command to write the remaining entries.";
     throw new RelightError(error.code, `${error.message}; ${isUnknown ? "at least " : ""}${howFar} were written`, {
       cause: thrown,
       context: { ...error.context, stream, written: count },
@@ -111,17 +111,13 @@ export function keysShortfall(plan: KeysPlan, left: readonly LeftKey[]): Relight
     ({ outcome, reason }) => reason !== uncertainReason && (outcome === "failed" || to !== null),
   );
   if (short.length === 0) return awaitsDecision(plan);
-  const verb = short.length === 1 ? "was" : "were";
-  return new RelightError(
-    "KEYS_LEFT",
-    `${countText(short.length, entryWord(kind))} of "${stream}" ${verb} left alone`,
-    {
-      context: { stream, left: short.length },
-      hint: short.every(({ outcome }) => outcome === "changed")
-        ? "To overwrite the newer values too, run the same command again."
-        : "Look at the reason of each. If you can remove it, run the same command again; if not, write that one yourself.",
-    },
-  );
+
+  return new RelightError("KEYS_LEFT", `failed to restore ${countText(short.length, entryWord(kind))} in "${stream}"`, {
+    context: { stream, left: short.length },
+    hint: short.every(({ outcome }) => outcome === "changed")
+      ? "Rerun the command to overwrite the newer values too."
+      : `Fix the error listed for each ${entryWord(kind)} and rerun the command, or write the values manually.`,
+  });
 }
 
 /** The error for a plan that has nothing left but keys that may have been deleted on purpose. */
@@ -132,10 +128,10 @@ function awaitsDecision({ stream, kind, keys }: KeysPlan): RelightError | undefi
   const release = suggested`relight release ${stream}`;
   return new RelightError(
     "KEYS_LEFT",
-    `skipped ${countText(count, entryWord(kind))} of "${stream}" (${uncertainReason})`,
+    `skipped ${countText(count, entryWord(kind))} in "${stream}" (${uncertainReason})`,
     {
       context: { stream, left: count },
-      hint: hintWith`To restore them:\n  ${restore}\nTo accept the deletions:\n  ${release}`,
+      hint: hintWith`To restore the skipped ${entryWord(kind)}s:\n  ${restore}\nTo accept the deletions:\n  ${release}`,
     },
   );
 }

@@ -39,19 +39,19 @@ export class KeySelection {
   refusal(stream: string): Refusal | undefined {
     if (this.#unmatched.size === 0) return undefined;
     const patterns = shortNameList([...this.#unmatched].map((pattern) => `"${pattern}"`));
-    const text = `no ${entryWord(this.#kind)} of "${stream}" or its backup matches ${patterns}`;
+    const text = `no ${entryWord(this.#kind)} in "${stream}" or its backup matches ${patterns}`;
     return { code: "no-match", text, hint: patternHint(this.#kind) };
   }
 }
 
 const patternHint = (kind: BucketKind): string =>
   kind === "objects"
-    ? "Give the whole name of an object. A * stands for any text, as in 'reports/*.pdf'."
-    : "Dots divide a key into parts. 'db.*' selects one more part, and 'db.>' selects any number.";
+    ? "Specify the full object name. Use * to match any text, as in 'reports/*.pdf'."
+    : "Use NATS wildcards: 'db.*' matches one token after 'db.', and 'db.>' matches one or more.";
 
 function keyTest(text: string): (key: string) => boolean {
   if (!SubjectPattern.isValid(text)) {
-    throw new RelightError("USAGE", `"${text}" is not a pattern of keys`, { hint: patternHint("key-value") });
+    throw new RelightError("USAGE", `invalid key pattern "${text}"`, { hint: patternHint("key-value") });
   }
   const pattern = new SubjectPattern(text);
   return (key) => pattern.covers(key);

@@ -19,7 +19,7 @@ export interface CheckedWrites {
   readonly writes: readonly (BucketEntry | undefined)[];
 }
 
-const underAnotherName = `Restore the backup under another name with ${Flag.as}, and copy what you need.`;
+const underAnotherName = `Restore the backup under a different name with ${Flag.as}, then copy the entries you need.`;
 
 /** Why nothing may be written. Pure. */
 export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
@@ -27,20 +27,24 @@ export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
   const { name, mirror, sealed, no_ack, subject_transform } = info.config;
   const refuse = (code: string, text: string, hint: string): Refusal[] => [{ code, text, hint }];
   if (backups.some(({ origin }) => bucketKind(origin.config) !== kind)) {
-    return refuse("other-kind", `"${name}" has ${entryWord(kind)}s, but the backup has none`, underAnotherName);
+    return refuse(
+      "other-kind",
+      `"${name}" is ${kind === "objects" ? "an object store" : "a KV bucket"}, but its backup is a different type of stream`,
+      underAnotherName,
+    );
   }
   const unmatched = selection.refusal(name);
   if (unmatched) return [unmatched];
   if (writes.length === 0) return [];
   if (mirror) {
-    const hint = `Undo the change in "${mirror.name}". The mirror copies what is written there.`;
-    return refuse("mirror", `"${name}" is a mirror of "${mirror.name}", and takes no writes`, hint);
+    const hint = `Run undo on the origin stream "${mirror.name}". The mirror will replicate the result.`;
+    return refuse("mirror", `cannot write to "${name}" because it is a mirror of "${mirror.name}"`, hint);
   }
-  if (sealed) return refuse("sealed", `"${name}" is sealed, and takes no writes`, underAnotherName);
+  if (sealed) return refuse("sealed", `cannot write to "${name}" because it is sealed`, underAnotherName);
   if (no_ack || subject_transform) {
     const setting = no_ack ? "no_ack" : "subject_transform";
-    const text = `"${name}" has ${setting}, so a write cannot depend on the revision of a key`;
-    return refuse("unwritable", text, `Remove ${setting} from the stream, then run the command again.`);
+    const text = `"${name}" has ${setting} set, which prevents revision-checked writes`;
+    return refuse("unwritable", text, `Remove ${setting} from the stream, then retry.`);
   }
   return roomRefusals(checked);
 }
@@ -50,14 +54,16 @@ export function roomRefusals(checked: Pick<CheckedWrites, "kind" | "info" | "wri
   const { name, discard } = checked.info.config;
   const limit = discard === "new" || checked.writes.length === 0 ? undefined : exceededLimit(checked);
   if (!limit) return [];
-  const text = `the writes may exceed ${limit}, and "${name}" would then drop its oldest ${entryWord(checked.kind)}s`;
-  return [{ code: "no-room", text, hint: `Raise the limit, or select less with ${Flag.key}.` }];
+  const text = `the restore may exceed ${limit}, which would make "${name}" discard its oldest ${entryWord(checked.kind)}s`;
+  return [
+    { code: "no-room", text, hint: `Raise the limit, or select fewer ${entryWord(checked.kind)}s with ${Flag.key}.` },
+  ];
 }
 
 /** Each of these files builds on the one before it, and Litestream does not look for a gap. */
 const litestreamFile = /(?:^|\/)ltx\/\d+\/[\da-f]+-[\da-f]+\.ltx$/;
 const litestreamWarning =
-  "Litestream cannot restore past a file that no backup has. Afterwards, stop it and have it write a full copy: litestream replicate -once -force-snapshot";
+  "Litestream cannot restore past a file that was not backed up. After this restore, stop Litestream and force a full snapshot: litestream replicate -once -force-snapshot";
 
 /** What a person should know before the writes. Pure. */
 export function keysWarnings(checked: CheckedWrites): readonly string[] {
@@ -67,13 +73,13 @@ export function keysWarnings(checked: CheckedWrites): readonly string[] {
   const limit = config.discard === "new" && exceededLimit(checked);
   const sources = shortNameList((config.sources ?? []).map(({ name }) => name));
   return [
-    limit && `the writes may exceed ${limit}; the server refuses those that do not fit`,
-    values.length > 0 && config.max_age && `max_age starts again for each ${entryWord(kind)} that is written`,
+    limit && `the restore may exceed ${limit}; the server will reject writes over the limit`,
+    values.length > 0 && config.max_age && `max_age restarts for each restored ${entryWord(kind)}`,
     !config.allow_msg_ttl &&
       values.some(({ ttl }) => ttl !== undefined) &&
-      "some keys had a TTL, and come back without it, because the bucket allows none now",
+      "some keys will be restored without their TTL because the bucket no longer allows per-key TTLs",
     kind === "objects" && values.some(({ name }) => litestreamFile.test(name)) && litestreamWarning,
-    writes.length > 0 && sources && `the bucket copies from ${sources}; nothing is changed there`,
+    writes.length > 0 && sources && `the bucket's source streams are not changed: ${sources}`,
   ].filter((text) => typeof text === "string" && text !== "") as readonly string[];
 }
 

@@ -37,7 +37,7 @@ export function momentGap(
     return {
       since: before?.origin.takenAt,
       isBeforeBackups: false,
-      warning: `the bucket was ${isRestoredSince ? "restored later" : "created again"}; what was written ${since} may be missing`,
+      warning: `the bucket was ${isRestoredSince ? "restored later" : "recreated"}; writes made ${since} may be missing`,
     };
   }
   const first = (before ? wholeThrough(before) : 0) + 1;
@@ -49,8 +49,8 @@ export function momentGap(
     since: before?.origin.takenAt,
     isBeforeBackups: !since,
     warning:
-      `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} in no backup ` +
-      "and no longer in the history; if one was before that time, its key goes back too far",
+      `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} missing from both the backups and the bucket history; ` +
+      "affected keys may be reverted to an older value than they had at the specified time",
   };
 }
 

@@ -2,6 +2,7 @@ import { parseRfc3339 } from "../../../formats/rfc3339.ts";
 import { Flag } from "../../../hints/flag.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { countText } from "../../../text/text.ts";
 import { originNames } from "../../plan/schedule.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { KeyWrite } from "./plan-keys.ts";
@@ -33,7 +34,7 @@ export function overwrittenCopyWarnings(copies: readonly StreamInfo[], writes: r
   if (!writes.some(({ live }) => !live)) return [];
   return copies.map(
     ({ config: { name } }) =>
-      `its copy "${name}" may have later values than the backup, and gets the old ones over them; save it first: ${shellCommand`relight backup ${name}`}`,
+      `downstream stream "${name}" may have newer values than the backup, and the restore will overwrite them. Back it up first: ${shellCommand`relight backup ${name}`}`,
   );
 }
 
@@ -43,7 +44,7 @@ export function mirroredValueWarnings(mirrors: readonly BucketContents[], writes
     const { length } = writes.filter(({ old }) => old?.from === mirror);
     const { name } = mirror.origin.config;
     if (length === 0) return [];
-    const instead = `a merge keeps newer values, and an undo with ${Flag.at} goes back to a moment`;
-    return `${length} of the values are later than the backup, and come from its mirror "${name}"; ${instead}`;
+    const instead = `a merge keeps newer values; use undo with ${Flag.at} to revert to a point in time`;
+    return `using ${countText(length, "newer value")} from mirror "${name}" instead of the backup (${instead})`;
   });
 }

@@ -58,7 +58,9 @@ export class ObjectChunks {
   get notes(): readonly string[] {
     const [reason] = this.#kept.values();
     if (reason === undefined) return [];
-    return [`unused chunks of ${countText(this.#kept.size, "object")} still take room until the next run: ${reason}`];
+    return [
+      `unused chunks of ${countText(this.#kept.size, "object")} could not be deleted and will use storage until the next run: ${reason}`,
+    ];
   }
 }
 

@@ -4,7 +4,7 @@ import type { HeaderField } from "../../../formats/header-block.ts";
 import { isText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { limitOf } from "../../../jetstream/limit-of.ts";
-import { groupDigits } from "../../../text/text.ts";
+import { countText, groupDigits } from "../../../text/text.ts";
 import { byKey, entryWord, isWrite, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
@@ -162,14 +162,14 @@ function purgeDoubts(writes: readonly KeyWrite[], { backups, live }: KeysSituati
   const { length } = writes.filter(isInDoubt);
   return length > 0
     ? [
-        `${length} of the values were purged or deleted after their backup, and nothing shows when; they may have been gone at that time`,
+        `${countText(length, "value")} may not have existed at the specified time (purged or deleted at an unknown time after the backup)`,
       ]
     : [];
 }
 
 /** Any write that nobody knows may have given a key its value, so none is deleted. */
 const doubtOf = ({ isBeforeBackups }: MomentGap): string =>
-  isBeforeBackups ? "no backup is old enough to show its value" : "it may have had a value that no backup has";
+  isBeforeBackups ? "no backup is old enough to contain the value" : "may have had a value that was not backed up";
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */
 function oldEntries(places: readonly BucketContents[], deleted: DeletedByAccident): Map<string, OldEntry> {
@@ -261,12 +261,12 @@ export function ttlField({ ttl, time }: BucketEntry, { config }: StreamInfo, now
 /** Why a write cannot be made. */
 function obstacleTo({ planned, old }: KeyWrite, { kind, info, now, maxPayload }: KeysSituation): string | undefined {
   if (!isWrite(planned)) return undefined;
-  if (kind === "key-value" && !isText(planned.key)) return "its name is not valid UTF-8";
+  if (kind === "key-value" && !isText(planned.key)) return "the key name is not valid UTF-8";
   if (!old) return undefined;
-  if (!old.from.isWhole(old.entry)) return "its backup lacks some of its chunks; an earlier time may have them";
+  if (!old.from.isWhole(old.entry)) return "chunks are missing from the backup; try an earlier point in time";
   const bytes = old.entry.messageBytes + conditionalHeaders(planned.revision, ttlField(old.entry, info, now)).length;
   const most = Math.min(maxPayload, limitOf(info.config.max_msg_size));
   if (bytes <= most) return undefined;
   const limit = most === maxPayload ? "max_payload" : "max_msg_size";
-  return `it has ${groupDigits(bytes)} bytes with headers, and ${limit} is ${groupDigits(most)}`;
+  return `size with headers (${groupDigits(bytes)} bytes) exceeds ${limit} (${groupDigits(most)})`;
 }

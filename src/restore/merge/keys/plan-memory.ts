@@ -58,13 +58,13 @@ export class PlanMemory {
     if (fits()) return;
     const wanted = 2 * Math.max(oldSpace, used() + (this.keys ?? this.#entries) * wholeKeyBytes);
     const mebibytes = 512 * Math.ceil(wanted / (512 * mebibyte));
-    const what = this.keys === undefined ? "the objects" : `the ${countText(this.keys, "key")} that differ`;
+    const what = this.keys === undefined ? "the objects" : countText(this.keys, "changed key");
     const error = new RelightError(
       "RESTORE_REFUSED",
-      `"${this.#stream}": this process lacks the memory for a plan of ${what}`,
+      `not enough memory to plan the restore of ${what} in "${this.#stream}"`,
       {
         context: { stream: this.#stream },
-        hint: `Give Relight ${mebibytes} MiB, and run it again with NODE_OPTIONS=--max-old-space-size=${mebibytes}`,
+        hint: `Make ${mebibytes} MiB of memory available and retry with NODE_OPTIONS=--max-old-space-size=${mebibytes}`,
       },
     );
     // Until it is text, a stack refers to the entries that were read, and the run keeps its errors.

@@ -197,7 +197,7 @@ function kindOf(config: StreamConfig): BucketKind {
   const kind = bucketKind(config);
   if (kind) return kind;
   throw new RelightError("USAGE", `"${config.name}" is neither a KV bucket nor an object store`, {
-    hint: `Leave out ${Flag.key}.`,
+    hint: `Omit ${Flag.key}.`,
   });
 }
 
@@ -211,8 +211,8 @@ async function namesakeRefusals(api: JetStreamApi, { config, created }: StreamIn
   return [
     {
       code: "unwritable",
-      text: `another "${config.name}" would get the writes too: the subjects of an object store name no domain`,
-      hint: "Connect to a server that reaches only the object store that you mean.",
+      text: `an object store named "${config.name}" in another domain would also receive the writes, because both use the same subjects`,
+      hint: "Connect to a server that can reach only the intended object store.",
     },
   ];
 }

@@ -106,7 +106,7 @@ class ObjectWrites {
         }
       }
     });
-    for (const write of [...waiting.values()].flat()) this.#run.settle(write, failed("some of its chunks are gone"));
+    for (const write of [...waiting.values()].flat()) this.#run.settle(write, failed("object chunks are missing"));
   }
 
   #begin(write: KeyWrite): Upload {
@@ -139,9 +139,9 @@ class ObjectWrites {
 
   async #verify({ object, nuid, hash, bytes }: Upload): Promise<NotWritten> {
     const isSame = bytes === object.size && (!object.digest || matchesDigest(object.digest, hash.digest("base64url")));
-    if (!isSame) return failed("its content in the backup does not match its digest");
+    if (!isSame) return failed("checksum mismatch in the backed-up object");
     const isStored = (await this.chunks.count(nuid)) === object.chunks;
-    return isStored ? undefined : failed("some of its chunks were removed while it was written");
+    return isStored ? undefined : failed("object chunks were removed during the restore");
   }
 
   async #describe({ planned, live, old }: KeyWrite, object: ObjectMeta): Promise<NotWritten> {

@@ -22,7 +22,7 @@ export function writeValues(run: KeysRun): Promise<void> {
   const sendValue = async (write: KeyWrite, message: Message): Promise<void> => {
     const entry = entryOf("key-value", message);
     if (!entry || entry.fingerprint !== write.old?.entry.fingerprint) {
-      return settle(write, failed("its old value is not what it was when the plan was made"));
+      return settle(write, failed("the value to restore changed after the plan was created"));
     }
     const ttl = ttlField(entry, info, serverNow(info));
     await send(write, conditionalHeaders(write.planned.revision, ttl, userHeaders(message.headers)), message.payload);

@@ -7,23 +7,23 @@ import { countText, groupDigits } from "../../../text/text.ts";
 const shownConsumers = 8;
 
 const reasons: Readonly<Record<GoBackReason, string>> = {
-  "keep-order": `${Flag.keepOrder} asks for that`,
-  ack_policy: "its ack_policy rules out redeliveries",
-  max_ack_pending: "its max_ack_pending is too low for redeliveries",
-  max_deliver: "its max_deliver is too low for redeliveries",
-  mem_storage: "its mem_storage rules out redeliveries",
-  filter_subjects: "with filter_subjects, a purge may have made it skip messages",
-  "too-many": `it lacks more than ${groupDigits(mostPending)} messages`,
-  restore: "the server restores this stream without redeliveries",
-  "new-consumer": "it was created after the plan",
-  "late-acks": "a late acknowledgement could count for an old message",
+  "keep-order": `${Flag.keepOrder} was specified`,
+  ack_policy: "the consumer's ack_policy does not support selective redelivery",
+  max_ack_pending: "the consumer's max_ack_pending is too low for selective redelivery",
+  max_deliver: "the consumer's max_deliver is too low for selective redelivery",
+  mem_storage: "in-memory consumers (mem_storage) do not support selective redelivery",
+  filter_subjects: "a purge can cause a consumer with filter_subjects to skip messages",
+  "too-many": `the consumer missed more than ${groupDigits(mostPending)} messages`,
+  restore: "the server cannot restore pending redeliveries for this stream",
+  "new-consumer": "the consumer was created after the plan",
+  "late-acks": "a late acknowledgement could apply to a restored message",
 };
 
 /** Empty for a reason of a later release. Pure. */
 export const reasonLines = (because: string | undefined): string[] =>
-  Object.entries(reasons).flatMap(([reason, text]) => (reason === because ? `The reason: ${text}.` : []));
+  Object.entries(reasons).flatMap(([reason, text]) => (reason === because ? `Reason: ${text}.` : []));
 
-const orderOffer = `To deliver in order, use ${Flag.keepOrder}. Acknowledged messages are then delivered again.`;
+const orderOffer = `Use ${Flag.keepOrder} to deliver in order (redelivers acknowledged messages).`;
 
 const repeatsOf = ({ goesBack }: MergedConsumer): number => goesBack?.repeats ?? 0;
 /** The repeats that nobody can know of: a backup does not show what was acknowledged after it. */
@@ -33,52 +33,54 @@ const mayBeReordered = ({ redelivered, goesBack }: MergedConsumer): boolean =>
   Boolean(redelivered) || goesBack?.because === "late-acks";
 
 const againText = (repeats: number, isExact: boolean): string =>
-  `${isExact ? "" : "up to "}${countText(repeats, "message")} will be delivered again`;
+  `${isExact ? "" : "up to "}${countText(repeats, "message")} will be redelivered`;
 
-const goBackLines = (who: string, { because, repeats, isExact }: NonNullable<MergedConsumer["goesBack"]>): string[] => [
-  `${who} goes back, so ${againText(repeats, isExact)}.`,
-  ...reasonLines(because),
-];
+const goBackLines = (
+  rewind: string,
+  { because, repeats, isExact }: NonNullable<MergedConsumer["goesBack"]>,
+): string[] => [`${rewind}, so ${againText(repeats, isExact)}.`, ...reasonLines(because)];
 
 function shown(consumers: readonly MergedConsumer[], linesOf: (one: MergedConsumer) => readonly string[]): string[] {
   const sorted = consumers.toSorted((a, b) => repeatsOf(b) - repeatsOf(a) || b.twice - a.twice || b.gets - a.gets);
   const more = sorted.length - shownConsumers;
   const lines = sorted.slice(0, shownConsumers).flatMap(linesOf);
-  return [...lines, ...(more > 0 ? [`${countText(more, "more consumer")}: see ${Flag.json}.`] : [])];
-}
-
-function planLines(one: MergedConsumer): string[] {
-  const { name, from, gets, redelivered, goesBack, liveRepeats } = one;
-  const setBack = liveRepeats ? ["It was rolled back or recreated, so it may also repeat acknowledged messages."] : [];
-  const who = `Consumer "${name}"${from === "backup" ? " comes back, and" : from === "live" ? " stays, and" : ""}`;
-  const head = `${who} gets ${gets === 0 ? "none" : groupDigits(gets)} of the old messages.`;
-  const doubts = doubtsOf(one);
-  if (goesBack) {
-    return [
-      head,
-      ...goBackLines("It", goesBack),
-      ...(doubts > 0 ? [`It may get up to ${countText(doubts, "other message")} twice.`] : []),
-      ...setBack,
-      ...(mayBeReordered(one) ? ["If it catches up before the swap, old messages come after newer ones instead."] : []),
-    ];
-  }
   return [
-    `${head} ${doubts > 0 ? `It may get up to ${countText(doubts, "message")} twice.` : "It gets none twice."}`,
-    ...setBack,
-    ...(redelivered ? ["It keeps its position, so old messages come after newer ones."] : []),
+    ...lines,
+    ...(more > 0 ? [`${countText(more, "more consumer")} not shown (use ${Flag.json} for the full list).`] : []),
   ];
 }
 
-/** What a plan says of the consumers of one stream. Pure. */
-export const consumerLines = (consumers: readonly MergedConsumer[]): string[] => [
-  ...shown(consumers, planLines),
+function planLines(consumer: MergedConsumer, isDone: boolean): string[] {
+  const { name, from, gets, redelivered, goesBack, liveRepeats } = consumer;
+  const be = isDone ? "was" : "will be";
+  const who = `Consumer "${name}"${from === "backup" ? ` ${be} recreated and` : ""}`;
+  const duplicates = doubtsOf(consumer);
+  const lines = [`${who} will receive ${gets === 0 ? "no restored messages" : countText(gets, "restored message")}.`];
+  const details: string[] = [];
+  if (goesBack) details.push(...goBackLines(`The consumer ${be} rewound`, goesBack));
+  if (duplicates > 0)
+    details.push(`Up to ${countText(duplicates, goesBack ? "other message" : "message")} may be delivered twice.`);
+  else if (!goesBack) details.push("No messages will be delivered twice.");
+  if (liveRepeats)
+    details.push("Acknowledged messages may be redelivered because the consumer was rolled back or recreated.");
+  if (goesBack && mayBeReordered(consumer))
+    details.push(
+      "If the consumer catches up before the swap, restored messages will arrive after newer messages instead.",
+    );
+  if (!goesBack && redelivered) details.push("Restored messages will arrive after newer messages.");
+  return [...lines, ...details.map((detail) => `  ${detail}`)];
+}
+
+/** Describes the effect of a merge on the consumers of one stream. Pure. */
+export const consumerLines = (consumers: readonly MergedConsumer[], isDone = false): string[] => [
+  ...shown(consumers, (consumer) => planLines(consumer, isDone)),
   ...(consumers.some(mayBeReordered) ? [orderOffer] : []),
 ];
 
 /** A plan counts duplicates from the current positions, and workers keep moving those until the swap. Pure. */
 export const runningWorkersLines = (consumers: readonly MergedConsumer[]): string[] =>
   consumers.some(({ from }) => from !== "backup")
-    ? ["More duplicates are possible if workers keep running until the swap."]
+    ? ["More duplicates are possible if consumers stay active until the swap."]
     : [];
 
 /** Which consumers a swap has set back, and which get redeliveries. Pure. */
@@ -87,8 +89,8 @@ export const orderResultLines = (consumers: readonly MergedConsumer[]): string[]
     consumers.filter(({ redelivered, goesBack }) => redelivered || goesBack),
     ({ name, redelivered = 0, goesBack }) =>
       goesBack
-        ? goBackLines(`Consumer "${name}"`, goesBack)
-        : [`Consumer "${name}" gets ${countText(redelivered, "old message")} after newer ones.`],
+        ? goBackLines(`Consumer "${name}" was rewound`, goesBack)
+        : [`Consumer "${name}" will receive ${countText(redelivered, "restored message")} after newer messages.`],
   );
 
 /** What a plan says of the consumers of many streams. Pure. */
@@ -100,14 +102,14 @@ export function manyConsumersLines(consumers: readonly MergedConsumer[]): string
   const reordered = consumers.filter(mayBeReordered).length;
   return [
     ...(back.length > 0
-      ? [`Going back: ${countText(back.length, "consumer")}, so ${againText(repeats, isExact)}.`]
+      ? [`${countText(back.length, "consumer")} will be rewound, so ${againText(repeats, isExact)}.`]
       : []),
-    ...[...new Set(back.map(({ because }) => because))].map((because) => `A reason: ${reasons[because]}.`),
+    ...[...new Set(back.map(({ because }) => because))].map((because) => `Reason for rewinding: ${reasons[because]}.`),
     ...(doubts > 0
-      ? [`Consumers may get up to ${countText(doubts, back.length > 0 ? "other message" : "message")} twice.`]
+      ? [`Up to ${countText(doubts, back.length > 0 ? "other message" : "message")} may be delivered twice.`]
       : []),
     ...(reordered > 0
-      ? [`For ${countText(reordered, "consumer")}, old messages come after newer ones.`, orderOffer]
+      ? [`${countText(reordered, "consumer")} will receive restored messages after newer messages.`, orderOffer]
       : []),
   ];
 }

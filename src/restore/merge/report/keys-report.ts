@@ -12,17 +12,13 @@ const shownKeys = 25;
 /** Longer names push their details to the right, so that short ones need not. */
 const widestName = 28;
 
-/** What follows "1 key" and "2 keys". */
-const headings: Readonly<Record<PlannedKey["action"], readonly [string, string]>> = {
-  "change-back": ["is changed back", "are changed back"],
-  "bring-back": ["is brought back", "are brought back"],
-  delete: ["is deleted, because it did not exist then", "are deleted, because they did not exist then"],
-  expired: ["stays away, because its lifetime is over", "stay away, because their lifetimes are over"],
-  impossible: ["cannot be written", "cannot be written"],
+const headings: Readonly<Record<PlannedKey["action"], string>> = {
+  "change-back": "will be reverted",
+  "bring-back": "will be restored",
+  delete: "will be deleted (did not exist at the specified time)",
+  expired: "will be skipped (expired)",
+  impossible: "cannot be restored",
 };
-
-const said = ({ kind }: KeysPlan, count: number, [one, many]: readonly [string, string]): string =>
-  `${countText(count, entryWord(kind))} ${count === 1 ? one : many}`;
 
 const nameOf = ({ kind, stream }: KeysPlan): string =>
   `${kind === "objects" ? "Object store" : "KV bucket"} "${stream}"`;
@@ -31,22 +27,23 @@ const nameOf = ({ kind, stream }: KeysPlan): string =>
 export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): string {
   const { to, keys, unchanged, newer } = plan;
   const hasWrites = keys.some(isWrite);
+  const count = (entries: number): string => countText(entries, entryWord(plan.kind));
   const groups = Object.entries(headings).flatMap(([action, heading]) => {
     const some = keys.filter((one) => one.action === action);
     if (some.length === 0) return [];
-    const title = `${said(plan, some.length, heading)}:`;
+    const title = `${count(some.length)} ${heading}:`;
     if (!isShort || action === "impossible") return [title, ...keyLines(some, detailOf)];
     return [`${title} ${shortNameList(some.map(({ key }) => visibleText(key)))}.`];
   });
   const whyKept = plan.isForeign
-    ? "this bucket has other entries, which may be older than those of the backup"
-    : "written or deleted since";
-  const head = hasWrites ? (to ? ` goes back to ${timeText(to)}:` : ":") : " is left as it is.";
+    ? "the bucket has unrelated entries, which may be older than the backup"
+    : "modified after the backup";
+  const head = hasWrites ? (to ? ` will be reverted to ${timeText(to)}:` : ":") : ": no changes.";
   return block(nameOf(plan) + head, [
     ...groups,
-    ...(unchanged > 0 ? [`${said(plan, unchanged, ["is", "are"])} as ${to ? "at that time" : "in the backup"}.`] : []),
-    ...(newer > 0 ? [`${said(plan, newer, ["stays as it is", "stay as they are"])}: ${whyKept}.`] : []),
-    ...(hasWrites ? ["Nobody is blocked. Watchers see each write as a new revision."] : []),
+    ...(unchanged > 0 ? [`${count(unchanged)} unchanged since ${to ? "the specified time" : "the backup"}.`] : []),
+    ...(newer > 0 ? [`${count(newer)} will be skipped (${whyKept}).`] : []),
+    ...(hasWrites ? ["The bucket will stay online. Watchers will see each write as a new revision."] : []),
     ...changes.map((change) => `change: ${change}`),
     ...warnings.map((warning) => `warning: ${warning}`),
   ]);
@@ -56,17 +53,17 @@ export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan,
 export function keysResultText(plan: KeysPlan, outcome: KeysOutcome, done: ExecutedRestore): string {
   const { changedBack, broughtBack, deleted, left } = outcome;
   const written = countText(changedBack + broughtBack + deleted, entryWord(plan.kind));
-  const parts = Object.entries({ "changed back": changedBack, "brought back": broughtBack, deleted })
+  const parts = Object.entries({ reverted: changedBack, restored: broughtBack, deleted })
     .filter(([, count]) => count > 0)
     .map(([what, count]) => `${groupDigits(count)} ${what}`);
-  return block(`Wrote ${written} into "${plan.stream}" in ${formatSeconds(done.seconds)}.`, [
+  return block(`Wrote ${written} to "${plan.stream}" in ${formatSeconds(done.seconds)}.`, [
     ...(parts.length > 0 ? [`${nameList(parts)}.`] : []),
-    ...(left.length > 0 ? [`${said(plan, left.length, ["was", "were"])} left alone:`] : []),
+    ...(left.length > 0 ? [`Skipped ${countText(left.length, entryWord(plan.kind))}:`] : []),
     ...keyLines(left, ({ reason }) => reason),
     ...faultLines(done.outcome),
     ...done.outcome.notes.map((note) => `note: ${note}`),
-    ...(done.safety ? [`What it had before is in ${done.safety}`] : []),
-    ...(done.safetySnapshot ? [`What it had before is in the held snapshot ${done.safetySnapshot}.`] : []),
+    ...(done.safety ? [`Saved the previous state in ${done.safety}`] : []),
+    ...(done.safetySnapshot ? [`Saved the previous state as snapshot ${done.safetySnapshot}.`] : []),
   ]);
 }
 
@@ -79,7 +76,7 @@ function keyLines<Key extends { readonly key: string }>(keys: readonly Key[], de
   const more = keys.length - shown.length;
   return [
     ...shown.map(([name, text]) => (text ? `  ${name.padEnd(width)}  ${text}` : `  ${name}`)),
-    ...(more > 0 ? [`  and ${groupDigits(more)} more, which ${Flag.json} lists`] : []),
+    ...(more > 0 ? [`  and ${groupDigits(more)} more (use ${Flag.json} for the full list)`] : []),
   ];
 }
 

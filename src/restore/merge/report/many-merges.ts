@@ -29,27 +29,27 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
   const line = (what: string, some: readonly { readonly stream: string }[], more = ""): readonly string[] =>
     some.length === 0 ? [] : [`${what}: ${countText(some.length, "stream")} (${namesOf(some)}).${more}`];
   return [
-    `Coming back: ${countText(
+    `To restore: ${countText(
       sum(({ returning }) => returning.messages),
       "message",
-    )}. Newer ones stay.`,
-    ...line("Created again", missing),
+    )}. Newer messages will be kept.`,
+    ...line("To recreate", missing),
     ...line(
-      "Deleted and built again",
+      "To delete and rebuild",
       swap,
-      ` Each refuses its publishers for up to about ${spanText(longestMs)}, and its readers wait. A publisher that does not wait for acknowledgements loses what it sends then.`,
+      ` Each stream will be unavailable for up to about ${spanText(longestMs)}. Messages published without waiting for an acknowledgement will be lost during that time.`,
     ),
     ...line(
-      "New sequences for the newer messages",
+      "To renumber (newer messages only)",
       swap.filter(({ renumbered }) => renumbered),
     ),
-    ...line("Lost messages are published at the end, for every consumer", append),
+    ...line("To append (every consumer will receive the restored messages)", append),
     ...line(
-      "Lost keys or objects are written again",
+      "To restore keys or objects",
       working.filter(({ keys }) => keys),
     ),
     ...line(
-      "Left as they are",
+      "Unchanged",
       plans.filter(({ action }) => action === "skip"),
     ),
     ...manyConsumersLines(merges.flatMap(({ consumers }) => consumers)),
@@ -70,10 +70,13 @@ export function foldedRemarks(
   remarks: readonly { readonly stream: string; readonly text: string }[],
 ): readonly string[] {
   const groups = [...Map.groupBy(remarks, ({ text }) => text.replace(/"[^"]*"|\d[\d,.]*/g, "")).values()];
-  const lines = groups.slice(0, mostWarnings).map(([first, ...alike]) => {
-    const others = alike.length > 0 ? ` (likewise ${namesOf(alike)})` : "";
-    return `${first?.stream}: ${first?.text}${others}`;
+  const lines = groups.slice(0, mostWarnings).map((group) => {
+    const [first, ...similar] = group;
+    if (similar.every(({ text }) => text === first?.text)) return `${namesOf(group)}: ${first?.text}`;
+    return `${first?.stream}: ${first?.text} (similar for ${namesOf(similar)})`;
   });
   const more = groups.length - lines.length;
-  return more > 0 ? [...lines, `${countText(more, "further kind")} of remark, which ${Flag.json} lists`] : lines;
+  return more > 0
+    ? [...lines, `${countText(more, "more warning")} not shown (use ${Flag.json} for the full list)`]
+    : lines;
 }

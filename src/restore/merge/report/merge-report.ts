@@ -15,39 +15,37 @@ import { deliveryLines, goneLine, moveText, skippedLine } from "./move-lines.ts"
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
 
-/** The form of a verb that fits a count: "1 stays", "2 stay". */
-const verb = (count: number, plural: string): string => (count === 1 ? `${plural}s` : plural);
-
 /** What a merge would do to a stream. */
 export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   const { stream, action, changes, warnings } = plan;
   const { returning, found } = merge;
   if (merge.moved?.isAlone) return movePlanText(plan, merge, merge.moved.moves[0]);
   if (action === "skip") {
-    return block(`Stream "${stream}" is left as it is: nothing comes back.`, leftOutLines(merge));
+    return block(`Stream "${stream}": no messages to restore.`, leftOutLines(merge));
   }
   const { messages } = returning;
   const moves = merge.moved?.moves ?? [];
   const isOnlyOpened =
     found !== "missing" && messages + moves.length === 0 && !merge.consumers.some(({ from }) => from === "backup");
-  if (isOnlyOpened) return block(`Stream "${stream}" is complete, and is opened for its publishers again.`, []);
+  if (isOnlyOpened) return block(`Stream "${stream}" is already restored and will be reopened for publishing.`, []);
   const isAppend = merge.way === "append";
-  const which = messages > 0 ? ` (${isAppend ? "old " : ""}${sequencesText(returning)})` : "";
-  return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
-    ...(messages === 0 && moves.length > 0
-      ? []
-      : [`${countText(messages, "message")} ${verb(messages, "come")} back${which}.`]),
+  const which = messages > 0 ? ` (${isAppend ? "original " : ""}${sequencesText(returning)})` : "";
+  return block(`Stream "${stream}"${found === "missing" ? " will be recreated" : ""}:`, [
+    ...(messages === 0 && moves.length > 0 ? [] : [`${countText(messages, "message")} will be restored${which}.`]),
     ...tailLines(plan.tail),
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
-    ...withoutRoom(merge).map(({ limit }) => `The loss ends without those, so raise ${limit} first if you need them.`),
+    ...withoutRoom(merge).map(
+      ({ limit }) =>
+        `The data loss will be marked as resolved without the skipped messages. To restore them, raise ${limit} first.`,
+    ),
     ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(withMergeDuplicates(move, merge))]),
     ...consumerLines(unmoved(merge)),
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
-      ? [`Settings that differ from the backup's stay: ${merge.otherSettings.join(", ")}.`]
+      ? [`These settings differ from the backup and will not be changed: ${merge.otherSettings.join(", ")}.`]
       : []),
     ...changes.map((change) => `change: ${change}`),
     ...[...generalWarnings(plan, merge), ...warnings].map((warning) => `warning: ${warning}`),
@@ -69,18 +67,18 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
   const { stream, action, changes, warnings } = plan;
   if (action === "skip" || !move) {
     if (move?.gone)
-      return block(goneLine(move), ["Moving the consumer cannot bring those back, so it is left as it is."]);
-    return block(`The consumer is left as it is: it has missed no message of "${stream}", and repeats none.`, []);
+      return block(goneLine(move), ["Rewinding cannot recover deleted messages, so the consumer will not be changed."]);
+    return block(`Nothing to undo: the consumer has not missed or repeated any messages in "${stream}".`, []);
   }
   const others = unmoved(merge).filter(({ twice }) => twice > 0);
   const swap = [
     move.avoidsReset
-      ? `A reset would repeat acknowledged messages, so the stream will be swapped. To reset anyway, add ${Flag.keepOrder}.`
-      : "The server cannot reset this consumer, so it takes a swap, which keeps every message.",
+      ? `A consumer reset would redeliver acknowledged messages, so the stream will be rebuilt instead. To reset anyway, add ${Flag.keepOrder}.`
+      : "The server cannot reset this consumer, so the stream will be rebuilt. All messages will be kept.",
     ...swapLines(merge),
     ...others.map(
       ({ name, twice }) =>
-        `Consumer "${name}" has work in flight, and may get up to ${countText(twice, "message")} twice.`,
+        `Consumer "${name}" has unacknowledged messages and may receive up to ${countText(twice, "message")} twice.`,
     ),
     ...roomLines(plan, merge),
   ];
@@ -88,7 +86,9 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
     ...deliveryLines(move),
     skippedLine(move),
     goneLine(move),
-    ...(merge.way === "reset" ? ["The server resets it. Messages and other consumers are not touched."] : swap),
+    ...(merge.way === "reset"
+      ? ["The consumer will be reset on the server. Messages and other consumers will not be changed."]
+      : swap),
     ...changes.map((change) => `change: ${change}`),
     ...warnings.map((warning) => `warning: ${warning}`),
   ]);
@@ -97,28 +97,28 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
 /** The lines of a plan that a summary must not lose. */
 export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly string[] => [
   ...(merge.moved?.moves ?? []).map((move) => moveText(move)),
-  ...leftOutLines(merge),
+  ...leftOutRemarks(merge).map(({ text }) => text),
   ...(plan.action === "skip"
     ? []
     : [...roomLines(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
 ];
 
 const appendLines = [
-  "The old messages are published after the newer ones, with new sequences and times.",
-  "Every consumer and every subscriber of their subjects gets them.",
-  "Nothing is deleted, and nobody is blocked.",
+  "Restored messages will be appended with new sequence numbers and timestamps.",
+  "All matching consumers and subscribers will receive the restored messages.",
+  "The stream will stay online, and nothing will be deleted.",
 ];
 
-const offer = `To avoid this pause, use ${Flag.append}. The old messages are then published at the end of the stream, and nothing is deleted.`;
+const offer = `To avoid downtime, use ${Flag.append} to publish the lost messages to the end of the stream instead.`;
 
 const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): string[] => [
-  "The stream and its consumers are deleted and built again.",
-  `Publishers get errors for about ${spanText(refusedSeconds * 1000)}, and readers wait.`,
-  "A publisher that does not wait for acknowledgements loses what it sends then.",
+  "The stream and its consumers will be deleted and rebuilt.",
+  `Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}, and consumers will wait.`,
+  "Messages published without waiting for an acknowledgement will be lost during that time.",
   ...runningWorkersLines(consumers),
   ...(waiting.length > 0
     ? [
-        `Before that, the pulls of ${consumerNames(waiting.map((name) => ({ name })))} have to end, which can take 30 s.`,
+        `Pending pull requests on ${consumerNames(waiting.map((name) => ({ name })))} must finish first, which can take 30 s.`,
       ]
     : []),
 ];
@@ -136,13 +136,13 @@ function generalWarnings(
   const { messages } = deletedSingly;
   const deleted = `${countText(messages, "message")} (${sequencesText(deletedSingly)}) ${messages === 1 ? "was" : "were"}`;
   const restart = isBucketName(stream)
-    ? "restart its watchers: those of nats.go end when their bucket is missing for some seconds"
-    : "restart ordered consumers and watchers: one that was ahead of the backup skips new messages";
+    ? "restart the bucket's watchers after the swap; nats.go watchers exit if the bucket is missing for a few seconds"
+    : "restart ordered consumers and watchers after the swap; any that were ahead of the backup will skip new messages";
   return [
-    ...(messages > 0 ? [`${deleted} deleted one by one or by subject, perhaps on purpose`] : []),
+    ...(messages > 0 ? [`${deleted} deleted individually or by subject, possibly on purpose`] : []),
     ...(way === "swap" && found !== "continued" ? [restart] : []),
     ...(config.retention === "workqueue" && otherSettings.includes("retention")
-      ? ["the backup is not of a work queue, so the finished jobs that it has come back too"]
+      ? ["the stream was not a work queue at backup time, so already processed messages are also restored"]
       : []),
   ];
 }
@@ -152,31 +152,34 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   const { plan, seconds, info, refusedSeconds, outcome, safety, safetySnapshot } = done;
   const { messages } = merge.returning;
   const isAppend = merge.way === "append";
-  const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
-  const staying = messages > 0 || merge.renumbered ? stayingLines(plan, merge) : [];
+
+  const total = info.state.messages > messages ? ` (${groupDigits(info.state.messages)} in total)` : "";
+  const staying = messages > 0 || merge.renumbered ? stayingLines(plan, merge, true) : [];
   // A killed run may have brought the messages back already.
   const result =
     messages > 0
-      ? `: ${back}${info.state.messages > messages ? `. The stream now has ${groupDigits(info.state.messages)}` : ""}`
-      : ` has ${countText(info.state.messages, "message")}`;
+      ? `Restored ${countText(messages, "message")} to stream "${plan.stream}"${total}`
+      : `Stream "${plan.stream}" contains ${countText(info.state.messages, "message")}`;
   const moves = (merge.moved?.moves ?? []).map((move) => `${moveText(move, true)}.`);
-  const head = (merge.moved?.isAlone && moves.shift()) || `Stream "${plan.stream}"${result}.`;
+  const head = (merge.moved?.isAlone && moves.shift()) || `${result}.`;
   return block(`Done in ${formatSeconds(seconds)}. ${head}`, [
     ...moves,
     ...takenLines(merge),
     ...(isAppend
-      ? ["The old messages are at the end of the stream. Nothing was deleted, and nobody was blocked."]
+      ? ["The restored messages were appended. The stream stayed online, and nothing was deleted."]
       : staying),
     // Workers go on after the plan, so the swap may have had to choose another way.
-    ...(isPlanShown ? orderResultLines(merge.consumers) : [...leftOutLines(merge), ...consumerLines(merge.consumers)]),
+    ...(isPlanShown
+      ? orderResultLines(merge.consumers)
+      : [...leftOutLines(merge), ...consumerLines(merge.consumers, true)]),
     ...(refusedSeconds === undefined || isAppend
       ? []
-      : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
+      : [`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`]),
     ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
     ...faultLines(outcome),
     ...outcome.notes.map((note) => `note: ${note}`),
-    ...(safety ? [`The stream as it was is in ${safety}`] : []),
-    ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
+    ...(safety ? [`Saved the previous state in ${safety}`] : []),
+    ...(safetySnapshot ? [`Saved the previous state as snapshot ${safetySnapshot}.`] : []),
   ]);
 }
 
@@ -185,48 +188,69 @@ const withoutRoom = ({ removedAgain }: MergePlan): MergePlan["removedAgain"] =>
   removedAgain.filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes");
 
 const takenLines = ({ fromCopies }: MergePlan): string[] =>
-  fromCopies.map(({ stream, messages }) => `The backup lacks ${groupDigits(messages)} of them, which "${stream}" has.`);
+  fromCopies.map(
+    ({ stream, messages }) => `Taken from stream "${stream}" (not in the backup): ${countText(messages, "message")}.`,
+  );
 
-function stayingLines({ expected }: RestorePlan, { staying, renumbered, returning }: MergePlan): string[] {
+function stayingLines(
+  { expected }: RestorePlan,
+  { staying, renumbered, returning }: MergePlan,
+  isDone = false,
+): string[] {
   if (staying === 0) return [];
   // After a purge of some subjects, they lie between the old ones.
   const areNewer = expected.lastSequence - staying >= returning.lastSequence;
-  const stay = `${groupDigits(staying)} ${areNewer ? "newer" : "other"} ${staying === 1 ? "message" : "messages"} ${verb(staying, "stay")}`;
-  if (!renumbered) return [`${stay}.`];
-  const { messages, by } = renumbered;
-  const who = messages === staying ? `${stay}, and` : `${stay}. ${groupDigits(messages)} of them`;
-  return [
-    `${who} ${verb(messages, "follow")} the old ones under new sequences, ${groupDigits(by)} higher: ${sequencesText(renumbered)}.`,
-  ];
+  const kept = countText(staying, areNewer ? "newer message" : "existing message");
+  const keptLine = isDone ? `Kept ${kept}.` : `${kept} will be kept.`;
+  if (!renumbered) return [keptLine];
+  const moved = countText(renumbered.messages, "message");
+  const target = `${sequencesText(renumbered)} (+${groupDigits(renumbered.by)})`;
+  return [keptLine, isDone ? `Renumbered ${moved} to ${target}.` : `${moved} will be renumbered to ${target}.`];
 }
 
 const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: MessageSpan) => string>> = {
   appended: (span) =>
-    `Back already: ${countText(span.messages, "message")} (old ${sequencesText(span)}), at the end of the stream.`,
+    `Already restored by an earlier append: ${countText(span.messages, "message")} (original ${sequencesText(span)}).`,
   gone: (span) =>
-    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo or restore brought back, and that the stream no longer has. If no worker took them, an undo with ${Flag.at} brings them back.`,
+    `skipping ${countText(span.messages, "message")} (original ${sequencesText(span)}) restored earlier and since removed from the stream. To restore unprocessed messages again, run undo with ${Flag.at}`,
   fired: (span) =>
-    `Left out: ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have fired.`,
+    `skipping ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have already fired`,
 };
 
 const limitTexts: Readonly<Record<string, string>> = {
-  ttl: "their time to live",
+  ttl: "the message TTL",
   max_msgs_per_subject: "max_msgs_per_subject or a newer rollup",
 };
 
-function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
-  return [
-    ...leftOut.map((one) => leftOutTexts[one.why](one)),
-    ...removedAgain.map((one) => {
-      const limit = limitTexts[one.limit] ?? one.limit;
-      return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;
-    }),
-    ...(consumed > 0 ? [`Skipped ${countText(consumed, "message")} that may have been finished or purged.`] : []),
-    ...(inNoBackup
-      ? [`Lost: ${countText(inNoBackup, "message")} that came after the backup and before the loss.`]
-      : []),
-  ];
+interface Remark {
+  readonly text: string;
+  readonly isWarning: boolean;
 }
+
+/** Explains which messages a merge does not restore. */
+function leftOutRemarks({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): Remark[] {
+  const remarks: Remark[] = leftOut.map((span) => ({
+    text: leftOutTexts[span.why](span),
+    isWarning: span.why !== "appended",
+  }));
+  for (const span of removedAgain) {
+    const limit = limitTexts[span.limit] ?? span.limit;
+    const text = `skipping ${countText(span.messages, "message")} (${sequencesText(span)}) that ${limit} would remove immediately`;
+    remarks.push({ text, isWarning: true });
+  }
+  if (consumed > 0) {
+    const text = `Skipped ${countText(consumed, "message")} that may have been acknowledged or purged.`;
+    remarks.push({ text, isWarning: false });
+  }
+  if (inNoBackup) {
+    const text = `cannot restore ${countText(inNoBackup, "message")} published between the backup and the data loss`;
+    remarks.push({ text, isWarning: true });
+  }
+  return remarks;
+}
+
+const leftOutLines = (merge: MergePlan): string[] =>
+  leftOutRemarks(merge).map(({ text, isWarning }) => (isWarning ? `warning: ${text}` : text));
 
 const block = (head: string, lines: readonly string[]): string =>
   `${head}\n${lines.map((line) => `  ${line}\n`).join("")}`;

@@ -11,49 +11,57 @@ export function moveText(
   const who = `Consumer "${name}"`;
   if (kept?.pending.length) {
     const keepsPosition = cause !== "time" && from !== null && from >= kept.least;
-    if (keepsPosition) return `${who} ${isDone ? "has kept" : "keeps"} its position, and gets what it has missed`;
+    if (keepsPosition)
+      return `${who} ${isDone ? "kept" : "will keep"} its position and will receive the messages it missed`;
     const pending = kept.pending.reduce((count, [first, last]) => count + last - first + 1, 0);
     const target = `sequence ${groupDigits(kept.least + 1)}, with ${countText(pending, "earlier message")} pending`;
     if (isDone) return `${who} was set to ${target}`;
     const action = from === null ? "recreated at" : "set to";
-    return `${who} will be ${action} ${target}${backup === null ? "" : `, as in its backup of ${timeText(backup)}`}`;
+    return `${who} will be ${action} ${target}${backup === null ? "" : ` (from the backup of ${timeText(backup)})`}`;
   }
-  const next = `goes on at sequence ${groupDigits(position + 1)}`;
-  if (isDone) return `${who} ${from === null ? "is back, and " : ""}${next}`;
-  const source = backup === null ? "because no backup has its position" : `as in its backup of ${timeText(backup)}`;
-  if (from === null) return `${who} is created again, and ${next}, ${source}`;
-  if (cause === "ahead" && !isStateLost) return `${who} was ahead of the stream. It ${next}, ${source}`;
-  return `${who} ${next} instead of ${groupDigits(from + 1)}, ${source}`;
+  const next = `will resume at sequence ${groupDigits(position + 1)}`;
+  if (isDone) return `${who} ${from === null ? "was recreated and " : ""}${next}`;
+  const source = backup === null ? "(no backup contains its position)" : `(from the backup of ${timeText(backup)})`;
+  if (from === null) return `${who} will be recreated and ${next} ${source}`;
+  if (cause === "ahead" && !isStateLost) return `${who} was ahead of the stream and ${next} ${source}`;
+  return `${who} ${next} instead of ${groupDigits(from + 1)} ${source}`;
 }
 
-const amount = (count: number, isBound: boolean): string => `${isBound ? "up to " : ""}${countText(count, "message")}`;
+const amount = (count: number, isBound: boolean, noun = "message"): string =>
+  `${isBound ? "up to " : ""}${countText(count, noun)}`;
 
 /** What the consumer gets because of its move. Pure. */
 export function deliveryLines(move: ConsumerMove): string[] {
   const { missed, again, unsure, isEstimate, kept, because } = move;
-  const repeats = `${capitalized(amount(again, isEstimate))} that it has had will be delivered again.`;
+  const repeats = `${capitalized(amount(again, isEstimate))} will be redelivered.`;
   return [
     ...(missed > 0
-      ? [`It gets ${amount(missed, isEstimate)} that it has missed${move.cause === "time" ? "" : sequencesText(move)}.`]
+      ? [
+          `The consumer will receive ${amount(missed, isEstimate, "missed message")}${move.cause === "time" ? "" : sequencesText(move)}.`,
+        ]
       : []),
     ...(missed > 0 && kept?.pending.length
-      ? [`They come after newer ones. To keep the order, add ${Flag.keepOrder}.`]
+      ? [`Missed messages will arrive after newer messages. To preserve the order, add ${Flag.keepOrder}.`]
       : []),
     ...(again > 0 ? [repeats, ...reasonLines(because)] : []),
-    ...(unsure > 0 ? [`It may get ${amount(unsure, true)} twice: no backup shows whether it has had them.`] : []),
-    ...(again + unsure === 0 ? ["It gets no message again."] : []),
+    ...(unsure > 0
+      ? [`${capitalized(amount(unsure, true))} may be delivered twice (delivery status not in any backup).`]
+      : []),
+    ...(again + unsure === 0 ? ["No messages will be redelivered."] : []),
   ];
 }
 
 /** Pure. */
 export const skippedLine = ({ skipped, isEstimate }: ConsumerMove): string =>
-  skipped > 0 ? `It skips ${amount(skipped, isEstimate)} that it had acknowledged by then.` : "It skips no message.";
+  skipped > 0
+    ? `${capitalized(amount(skipped, isEstimate, "previously acknowledged message"))} will be skipped.`
+    : "No messages will be skipped.";
 
 /** Pure. */
 export const goneLine = ({ gone, mayBeFewerGone }: ConsumerMove): string =>
   gone > 0
-    ? `The stream no longer has ${amount(gone, mayBeFewerGone)} that it should get.`
-    : "The stream has all messages that it should get.";
+    ? `${capitalized(amount(gone, mayBeFewerGone))} cannot be delivered (no longer in the stream).`
+    : "All messages that the consumer needs are still in the stream.";
 
 function sequencesText({ kept }: ConsumerMove): string {
   const [first, last] = [kept?.pending[0]?.[0], kept?.pending.at(-1)?.[1]];
