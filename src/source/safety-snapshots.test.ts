@@ -110,7 +110,7 @@ describe("RP-97: a safety snapshot", () => {
     const id = await save(scene);
     await assert.rejects(count(scene), { code: "SNAPSHOT_NOT_FOUND", hint: new RegExp(id) });
     await createdAgain(scene.repository);
-    await assert.rejects(count(scene), { code: "STREAM_NOT_FOUND", message: /only a safety snapshot has UNSAVED/ });
+    await assert.rejects(count(scene), { code: "STREAM_NOT_FOUND", message: /UNSAVED exists only in a safety backup/ });
     assert.deepEqual([await count(scene, { snapshot: id }), await count(scene, { withSafety: true })], [3, 3]);
   });
 
@@ -138,7 +138,7 @@ describe("RP-97: a safety snapshot", () => {
     const warnings = async (): Promise<string> =>
       String((await statesOf(scene.repository, { snapshot: "latest" })).get("$G/UNDONE")?.warnings ?? "");
     assert.equal(await count(scene), 30);
-    assert.match(await warnings(), /from before the undo or merge of .* --if-exists merge gets that too/);
+    assert.match(await warnings(), /predates the undo or merge of .* --if-exists merge to include them/);
     await scene.session.api.deleteStream(scene.name);
     mergeOf(await scene.mergeLatest());
     assert.deepEqual(await scene.texts(), texts);

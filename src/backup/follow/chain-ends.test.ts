@@ -80,7 +80,7 @@ describe("a stream that is restored and filled again between two polls", { concu
       await story.publish("S", written);
       for (let seq = 30; seq > 30 - deleted; seq--) await deleteMessage(nc, "S", seq, false);
       following.run();
-      assert.equal(await following.interrupted("S"), `it has another message ${30 - deleted} now`);
+      assert.equal(await following.interrupted("S"), `the message at sequence ${30 - deleted} has changed`);
       assert.equal((await following.snapshot()).losses.length, 1);
       await following.stop();
       const { messages } = await readStream(nc, "S");

@@ -97,7 +97,7 @@ describe("a log that lacks something", () => {
     far.proxy.resume();
     await following.caughtUp("KV_B");
     const source = new RepositorySource(repository, await stateOf(repository, "KV_B", at));
-    assert.match((await source.describe()).warnings?.join() ?? "", /not followed between/);
+    assert.match((await source.describe()).warnings?.join() ?? "", /continuous backup has a gap/);
   });
 
   it("FO-7: a moment between two followers says that it is in a gap", widens, async () => {
@@ -114,6 +114,6 @@ describe("a log that lacks something", () => {
     await using _second = await Following.start(repository, server.session);
     const { messages, warnings } = await momentOf(repository, "KV_B", at);
     assert.deepEqual(messages, ["1 $KV.B.k followed"]);
-    assert.match(warnings.join("\n"), /not followed between.*\nup to 1 message may be missing/);
+    assert.match(warnings.join("\n"), /continuous backup has a gap.*\nup to 1 message may be missing/);
   });
 });

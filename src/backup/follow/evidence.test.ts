@@ -59,7 +59,10 @@ describe("the server's word for a chain", () => {
       await publish(session, "c", refill);
       far.proxy.resume();
 
-      assert.match(await following.interrupted("S"), /went back|(?:different|another) message|none of its last/);
+      assert.match(
+        await following.interrupted("S"),
+        /rolled back|message at sequence .* has changed|no longer has any/,
+      );
       assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
       const [last] = (await latestStates(repository, await latestEntries(repository))).values();
       assert.equal(last?.end?.wentBack, true);
@@ -92,7 +95,7 @@ describe("the server's word for a chain", () => {
     await story.restore({ snapshot: id }, { ifExists: "replace" });
     await deleteMessage(nc, "S", 7, false);
     far.proxy.resume();
-    assert.match(await following.interrupted("S"), /it has message 3/);
+    assert.match(await following.interrupted("S"), /unexpected message appeared at sequence 3/);
   });
 
   it(

@@ -47,13 +47,13 @@ describe("a follower after an outage of the store", () => {
           const entries = [...(await newestEntries(repository)).values()];
           assert.equal(entries.filter(({ lastSequence }) => lastSequence === last).length, streams, said.slice(-2_000));
         }, 2_000);
-      await eventually(() => assert.equal(said.match(/ is (polled|followed)/g)?.length, streams));
+      await eventually(() => assert.equal(said.match(/ is (polled|backed up in real time)/g)?.length, streams));
       await publish(randomBytes(10));
       await has(1);
 
       s3.fault = ({ method }) => (method === "PUT" ? "busy" : undefined);
       for (let round = 0; round < rounds; round++) await publish(randomBytes(bytes));
-      await eventually(() => assert.match(said, /trouble with the store/));
+      await eventually(() => assert.match(said, /problem with the store/));
       s3.fault = () => undefined;
       const began = performance.now();
       await has(1 + rounds);
@@ -63,7 +63,7 @@ describe("a follower after an outage of the store", () => {
       t.diagnostic(`caught up in ${seconds} s, with at most ${mib} MiB`);
       child.kill("SIGTERM");
       assert.equal((await ended).code, 0, said.slice(-2_000));
-      assert.doesNotMatch(said, /waits for a snapshot/);
+      assert.doesNotMatch(said, /paused until the next snapshot/);
       const verified = await runRelight(story.directory, ["verify", "--read-data", ...where]);
       assert.equal(verified.code, 0, verified.stdout + verified.stderr);
       assert.ok(mib < (bytes > 2 ** 20 ? 900 : 500), `${mib} MiB`);

@@ -99,7 +99,7 @@ describe("a followed pipeline", () => {
     await eventually(async () => assert.equal((await stateOf(story.repository, "JOBS")).entry.lastSequence, 5));
     const [jobs] = repositorySources(story.repository, [await stateOf(story.repository, "JOBS")]);
     assert.deepEqual((await jobs?.describe())?.warnings?.slice(0, 1), [
-      "2 messages will be queued again (sequences 2 to 3): the backup may lack the results of the last seconds",
+      "2 messages will be requeued (sequences 2 to 3): processing results from the last few seconds may not be backed up",
     ]);
     assert.deepEqual(await countRedeliveries(), [3, 4]);
   });
@@ -108,7 +108,7 @@ describe("a followed pipeline", () => {
     const { story } = await startPipeline(context, { unreadJobs: 1 });
     const [jobs] = repositorySources(story.repository, [await stateOf(story.repository, "JOBS")]);
     const warnings = (await jobs?.describe())?.warnings ?? [];
-    assert.match(warnings.join("\n"), /^1 message passed the queue between two polls \(sequence 4\)/m);
+    assert.match(warnings.join("\n"), /^1 message entered and left the queue between two polls \(sequence 4\)/m);
   });
 
   it("FO-26: under load, no state skips an event that passes through a queue", widens, async (context) => {

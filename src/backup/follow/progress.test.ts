@@ -96,13 +96,13 @@ describe("a follower whose snapshot of a new stream does not get on", () => {
     filled = createStream(nc, { name: "BIG", subjects: ["BIG"] }).then(() => publishAll(nc, large));
     await reached.promise;
     await purgeStream(nc, "SMALL", {});
-    await follower.says(/SMALL waits for a snapshot[\s\S]*SMALL is polled/);
+    await follower.says(/SMALL is paused until the next snapshot[\s\S]*SMALL is polled/);
     await story.publish("SMALL", 2);
     await eventually(async () => assert.equal(await lastOf(story, "SMALL"), 22), 200);
     const ended = follower.stop();
     await new Promise(setImmediate);
     follower.runOut();
-    await assert.rejects(ended, { message: /lacks the last changes of .*\$G\/BIG: its snapshot has not ended/ });
+    await assert.rejects(ended, { message: /latest changes to .*\$G\/BIG: a snapshot of the stream is still running/ });
     released.resolve();
   });
 
@@ -116,7 +116,7 @@ describe("a follower whose snapshot of a new stream does not get on", () => {
     await follower.says(/OLD is polled/);
     isFull = true;
     await createStream(story.server.nc, { name: "NEW", subjects: ["NEW.>"] });
-    await follower.says(/trouble with \$G\/NEW: nothing was stored since .*\. Cause: over quota/);
+    await follower.says(/stalled for \$G\/NEW: no changes saved since .*: over quota/);
     const status = () => runRelight(story.server.directory, ["status", "-r", story.store.address]);
     await eventually(async () => {
       const { code, stdout } = await status();

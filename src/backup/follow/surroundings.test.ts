@@ -112,7 +112,7 @@ describe("following in its surroundings", () => {
         await publishAll(on.nc, [{ subject: "log.a", payload: "later" }]);
         await has(501);
       }
-      assert.match((await runRelight(on.directory, ["undo", ...where])).stdout, /No stream has lost anything/);
+      assert.match((await runRelight(on.directory, ["undo", ...where])).stdout, /Nothing to undo/);
     });
   }
 });

@@ -22,6 +22,6 @@ describe("one account in two domains", () => {
     assert.deepEqual(await selected("$G@edge"), ["$G@edge/ORDERS"]);
     assert.deepEqual(await selected("$G", "ORDERS"), ["$G/ORDERS"]);
     assert.deepEqual(await selected("NEW", "$G/*"), ["$G/ORDERS", "$G/USERS"]);
-    await assert.rejects(selected("NEW"), { code: "USAGE", hint: "Name one of them: '$G/*' or '$G@edge/*'" });
+    await assert.rejects(selected("NEW"), { code: "USAGE", hint: "Specify the account: '$G/*' or '$G@edge/*'" });
   });
 });

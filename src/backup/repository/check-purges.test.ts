@@ -88,7 +88,7 @@ describe("the purge of a queue, with its audit event", () => {
     const text = `JOBS was purged at ${event.at.slice(11, 19)} UTC by user "deploy": 93 messages removed`;
     assert.ok(status.stdout.replace(/\s+/g, " ").includes(text), status.stdout);
     assert.ok((await relight(story, "undo")).stdout.replace(/\s+/g, " ").includes(text));
-    assert.match(await undo(story), /JOBS: (at least )?3 messages, written/);
+    assert.match(await undo(story), /JOBS: (at least )?3 messages written/);
     assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 95);
     assert.deepEqual((await story.backUp()).losses, []);
   });
@@ -128,7 +128,7 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual(await lossCodes(story), ["messages-lost"]);
     const output = (await undo(story)).replace(/\s+/g, " ");
     assert.match(output, /2 messages removed from "JOBS.3"\. The backups lack up to 2 of them/);
-    assert.match(output, /In no backup: JOBS: up to 2 messages/);
+    assert.match(output, /Unrecoverable: JOBS: up to 2 messages/);
     assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 12 + 2);
     assert.deepEqual((await story.backUp()).losses, []);
   });

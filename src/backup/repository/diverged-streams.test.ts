@@ -26,7 +26,7 @@ describe("a stream whose history differs from the last backup", () => {
       snapshot.unexpected.map(({ code, stream }) => [code, stream]),
       [["created-anew", "S"]],
     );
-    assert.match(snapshot.unexpected[0]?.text ?? "", /has a different message \d+ than at the last backup/);
+    assert.match(snapshot.unexpected[0]?.text ?? "", /message at sequence \d+ of .* has changed since the last backup/);
     assert.equal((await story.restored({})).messages.length, 30);
     assert.equal((await story.restored({ snapshot: first.id })).messages.length, 20);
   });
@@ -40,7 +40,7 @@ describe("a stream whose history differs from the last backup", () => {
     await createStream(story.server.nc, config);
     await story.publish("S", 5);
     const { snapshot } = await story.backUp();
-    assert.match(snapshot.unexpected[0]?.text ?? "", /it ends at sequence 5 .*, but ended at 20 on/);
+    assert.match(snapshot.unexpected[0]?.text ?? "", /last sequence dropped from 20 to 5 since/);
     assert.equal((await story.restored({})).messages.length, 5);
   });
 

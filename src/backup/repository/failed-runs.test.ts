@@ -19,7 +19,7 @@ it("RP-56: three failed backups in a row store a stream once, with other backups
   let keptBytes = 0;
   for (const how of ["disconnect", "cancel", "disconnect"] as const) {
     const kept = (await interruptBackup(story, 4, how)) ?? assert.fail("nothing was kept");
-    assert.match(keptText(kept), /^kept for the next backup: [\d.]+ MiB of .*LARGE/);
+    assert.match(keptText(kept), /^progress saved for the next backup: [\d.]+ MiB of .*LARGE/);
     const bytes = kept.parts.find(({ stream }) => stream === "LARGE")?.bytes ?? 0;
     assert.ok(bytes > keptBytes + mebibyte, `${bytes} bytes are kept, after ${keptBytes}`);
     keptBytes = bytes;

@@ -54,7 +54,10 @@ describe("a stream that has fewer messages than at its last backup", () => {
     const snapshot = await story.moment();
     await story.server.session.api.request("STREAM.PURGE.S", { filter: "S.3" });
     const [loss] = (await story.backUp()).snapshot.unexpected;
-    assert.equal(loss?.text, "it lost 10 of the 70 messages of its last backup, which its limits do not explain");
+    assert.equal(
+      loss?.text,
+      "the stream lost 10 of 70 messages since the last backup (not explained by stream limits)",
+    );
     await story.publish("S", 1);
     await story.backUp();
     await story.forgetAll();

@@ -34,7 +34,7 @@ for (const [client, rollsUp] of [
       assert.deepEqual(await reported(), [], name);
     }
     await purgeStream(story.server.nc, store.stream, { filter: "$O.f.M.>" });
-    assert.match(String(await reported()), /it lost/);
+    assert.match(String(await reported()), /the stream lost/);
   });
 
   it(`RP-45: renames by ${client} are no loss in a small store, also of links`, widens, async () => {

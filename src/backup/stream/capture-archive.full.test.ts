@@ -95,8 +95,8 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       const { manifest } = await comesBack("BYTES", { streamState: ["last_ts"] });
       assert.equal(manifest.archive.name, "stream.arc.s2");
       assert.equal(manifest.content.messages, 301);
-      assert.match(manifest.notes[0] ?? "", /^captured message by message \(consumer\), because nats-server 2\./);
-      assert.ok(manifest.verified.checks.includes("deliveries numbered without a gap"));
+      assert.match(manifest.notes[0] ?? "", /^read message by message \(consumer\) because nats-server 2\./);
+      assert.ok(manifest.verified.checks.includes("no gaps in delivery sequence numbers"));
       assert.deepEqual(manifest.moved, []);
       const { bytes } = manifest.state as { bytes: number };
       assert.equal(bytes, (await readStream(story.nc, "BYTES")).info.state.bytes);
@@ -220,7 +220,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       const { notes } = await backUp("CUT", session);
       await cut;
       assert.ok(
-        notes.some((note) => note.startsWith("reading was interrupted")),
+        notes.some((note) => note.startsWith("resumed reading after")),
         notes.join("\n"),
       );
       assertSameStream(original, await restoreTo215("CUT"));

@@ -53,7 +53,7 @@ describe("a backup is complete", () => {
       const evidence = { before, after: info(100, 1, 101), state: before.state, report: report([[1, 99]], 100) };
       return judgeBackup(evidence).notes.join();
     };
-    assert.match(notesOf({ max_msgs_per_subject: 1 }), /^1 message left .* keys or objects may be missing/);
+    assert.match(notesOf({ max_msgs_per_subject: 1 }), /^keys or objects may be missing \(1 message removed/);
     assert.equal(notesOf({}), "");
   });
 
@@ -81,7 +81,7 @@ describe("a backup is complete", () => {
       ),
     });
     assert.ok(!one.complete);
-    assert.match(one.problems.join(), /has 94 messages, but at least 95/);
+    assert.match(one.problems.join(), /at least 95 messages in the archive but found 94/);
   });
 
   it("with a note if the server has lost the end of the stream", () => {
@@ -98,7 +98,7 @@ describe("a backup is complete", () => {
     const verdict = judgeBackup({ before, after, state: before.state, report: report([[21, 110]], 110) });
     assert.ok(verdict.complete, verdict.problems.join());
     assert.equal(verdict.required, 60);
-    assert.match(verdict.notes.join(), /10 messages that arrived during the backup/);
+    assert.match(verdict.notes.join(), /10 messages published during the backup/);
     // The server skipped a block in the middle.
     const hole = judgeBackup({
       before,
@@ -129,7 +129,7 @@ describe("a backup is complete", () => {
     assert.ok(!verdict.complete);
     assert.match(
       verdict.problems.join(),
-      /has 48 messages, but at least 60 .* \(sequences 41 to 100\); missing: 57, 70-80$/,
+      /at least 60 messages in the archive but found 48 \(sequences 41 to 100\); missing: 57, 70-80$/,
     );
   });
 

@@ -26,7 +26,7 @@ describe("an archive of a newer server", () => {
     const error = new RelightError("SNAPSHOT_INCOMPLETE", "", { cause: new RelightError("ARCHIVE_DAMAGED", "") });
     const why = (version: string, thrown = error) =>
       whyNoSnapshots(parseServerVersion(version) ?? assert.fail(), { config: { name: "S" } }, thrown);
-    assert.match(why("2.16.0") ?? "", /cannot read the snapshot of nats-server 2\.16\.0/);
+    assert.match(why("2.16.0") ?? "", /cannot read snapshots from the newer nats-server 2\.16\.0/);
     assert.equal(why("2.15.9"), undefined);
     assert.equal(why("2.16.0", new RelightError("SNAPSHOT_INCOMPLETE", "")), undefined);
   });
@@ -82,6 +82,6 @@ describe("a backup of a newer server", () => {
     const mixed = { ...session, dedicate: standIn.session.dedicate };
     const { manifest } = await backupStream(mixed, { stream: "S", directory: story.path("new"), tool });
     assert.deepEqual([manifest.content.messages, manifest.content.consumers.length], [3, 1]);
-    assert.match(manifest.notes.join(), /message by message .*a format that is newer than this Relight/);
+    assert.match(manifest.notes.join(), /message by message .*does not support the server's snapshot format/);
   });
 });

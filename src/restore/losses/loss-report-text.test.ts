@@ -33,7 +33,7 @@ const gapLines = (...gaps: readonly DataGap[]): readonly string[] => linesOf({ i
 describe("the summary of a restore", () => {
   it("has all three parts, also if they are empty", () => {
     const lines = linesOf({ back: [{ stream: "ORDERS", count: 0, unit: "message" }] });
-    assert.deepEqual(lines, ["Back: nothing.", "Only in a backup: nothing.", "In no backup: nothing."]);
+    assert.deepEqual(lines, ["Restored: none", "Not restored (still in a backup): none", "Unrecoverable: none"]);
   });
 
   it("says what is back, what is open with its command, and what is gone", () => {
@@ -41,13 +41,13 @@ describe("the summary of a restore", () => {
     assert.deepEqual(
       linesOf({ back, onlyInBackup: [inBackup({ isOpen: true })], inNoBackup: [gap({ messages: 1 })] }),
       [
-        "Back:",
+        "Restored:",
         "  SHOP/ORDERS: 200 messages.",
-        "Only in a backup:",
-        "  ORDERS: 1,800 messages in the backup of 2026-12-18 03:05:00 UTC. This loss stays open until you restore or release it. To get the messages:",
+        "Not restored (still in a backup):",
+        "  ORDERS: 1,800 messages in the backup of 2026-12-18 03:05:00 UTC. This data loss is reported until you restore or release it. To restore the messages:",
         "    relight undo ORDERS",
-        "In no backup:",
-        `  ORDERS: 1 message, written ${window}.`,
+        "Unrecoverable:",
+        `  ORDERS: 1 message written ${window}.`,
       ],
     );
   });
@@ -57,7 +57,7 @@ describe("the summary of a restore", () => {
     const [, , line = ""] = linesOf({
       onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })],
     });
-    assert.match(line, /the old values of 20 keys \(a\\x1b, b, c, d, e and 15 more\), in the backup of/);
+    assert.match(line, /previous values of 20 keys \(a\\x1b, b, c, d, e and 15 more\) in the backup of/);
   });
 
   it("never cuts off an open loss or a failed stream", () => {
@@ -66,15 +66,15 @@ describe("the summary of a restore", () => {
     const text = linesOf({ onlyInBackup: [...others, ...last] }).join("\n");
     assert.match(
       text,
-      /backup:\n {2}BAD: not restored; see above\.\n {2}ORDERS: 1,800 .*There is more in S4, S5 and S6/s,
+      /backup\):\n {2}BAD: restore failed \(see the errors above\)\.\n {2}ORDERS: 1,800 .*Also affected: S4, S5 and S6/s,
     );
   });
 
   it("gives a number only where it is known", () => {
     assert.deepEqual(gapLines(gap({}), gap({ atLeast: 30 }), gap({ from: null, atLeast: 5, hasNoBackup: true })), [
-      "  ORDERS: all messages (at least 5). Relight knows of no backup.",
-      `  ORDERS: at least 30 messages, written ${window}.`,
-      `  ORDERS: anything written ${window} (after the backup, before the loss). The amount is unknown, and may be zero.`,
+      "  ORDERS: all messages (at least 5). No backup was found.",
+      `  ORDERS: at least 30 messages written ${window}.`,
+      `  ORDERS: any messages written ${window} (after the backup, before the loss). The number is unknown and may be zero.`,
     ]);
   });
 
@@ -83,9 +83,9 @@ describe("the summary of a restore", () => {
     assert.equal(linesOf({ back })[1], "  6 streams: 2 keys and 10 messages.");
     const inner = { from: "2026-12-18T03:06:00Z", until: "2026-12-18T03:07:00Z", messages: 2 };
     const counted = streams(5).map((stream) => gap({ stream, ...inner }));
-    assert.deepEqual(gapLines(...counted, gap({ messages: 1 })), [`  6 streams: 11 messages, written ${window}.`]);
+    assert.deepEqual(gapLines(...counted, gap({ messages: 1 })), [`  6 streams: 11 messages written ${window}.`]);
     assert.deepEqual(gapLines(...counted, gap({ atLeast: 1 })), [
-      `  6 streams: at least 11 messages, written ${window}.`,
+      `  6 streams: at least 11 messages written ${window}.`,
     ]);
   });
 

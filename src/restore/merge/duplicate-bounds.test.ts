@@ -47,7 +47,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
         assert.equal(duplicates.length, 24);
         assert.match(
           mergePlanText(result.plan, mergeOf(result)),
-          /up to 24 messages twice\.\n {2}It was rolled back or recreated/,
+          /Up to 24 messages may be delivered twice\.\n.*rolled back or recreated/,
         );
       });
     }
@@ -65,7 +65,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
       assert.deepEqual(await scene.consumeAll("worker", 10), received);
       assert.match(
         mergePlanText(result.plan, mergeOf(result)),
-        /up to 10 messages twice.*More duplicates are possible if workers keep running/s,
+        /Up to 10 messages may be delivered twice.*More duplicates are possible/s,
       );
     });
 
@@ -86,7 +86,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
 
       await site.publish("ORIGIN.a", added);
       await site.holds("ALL", added);
-      assert.match(await warningsOfOrigin(), /avoids duplicates only in a stream that was also recreated/);
+      assert.match(await warningsOfOrigin(), /avoids duplicates only in streams that were also recreated/);
 
       await backUp("ALL");
       const results = await site.restore(["ORIGIN", "ALL"], options);

@@ -60,7 +60,7 @@ describe("a merge that continues one which was cut off around adding the replica
   const outcomeOf = (result: StreamRestoreResult) =>
     result.status === "restored" ? result.done.outcome : assert.fail();
 
-  const lost = /^consumer "work" has lost its position, .* at sequence 5$/;
+  const lost = /^consumer "work" lost its position .* at sequence 5\)$/;
   const faultsOf = (result: StreamRestoreResult): string =>
     (outcomeOf(result).faults ?? []).map(({ text }) => text).join();
 
@@ -90,7 +90,7 @@ describe("a merge that continues one which was cut off around adding the replica
   it("MG-21: names a reset consumer whose first message was not acknowledged", widens, async () => {
     const { scene } = await cutOff("STUCK", 3, true);
     await reset(scene);
-    assert.match(faultsOf(await scene.mergeLatest()), /^consumer "work" has lost its position, .* at sequence 1$/);
+    assert.match(faultsOf(await scene.mergeLatest()), /^consumer "work" lost its position .* at sequence 1\)$/);
   });
 
   it("MG-21: names a reset consumer that has delivered since", widens, async () => {
@@ -138,7 +138,7 @@ describe("a merge that continues one which was cut off around adding the replica
     await scene.consume("work", 3);
     const { faults, notes } = outcomeOf(await scene.mergeLatest());
     assert.deepEqual(faults, []);
-    assert.match(notes.join(), /it is unknown whether consumer "work" repeated or skipped messages/);
+    assert.match(notes.join(), /cannot determine whether consumer "work" repeated or skipped messages/);
     assert.deepEqual(await scene.consumeAll("work", 3), texts.slice(7));
   });
 });

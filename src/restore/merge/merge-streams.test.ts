@@ -290,7 +290,10 @@ for (const [version, isCluster] of testedCases<readonly [string, boolean]>(
         throw new RelightError("STORE_FAILED", "the disk is gone");
       };
       const result = await scene.undo({ sources: [source] });
-      assert.match("error" in result ? result.error.message : "", /the disk is gone.*the original stream was put back/);
+      assert.match(
+        "error" in result ? result.error.message : "",
+        /the disk is gone.*rolled back to its original state/,
+      );
       assert.deepEqual(await scene.stored(), live);
       await scene.publish(1);
     });

@@ -37,7 +37,7 @@ describe("a stream whose max_bytes takes nearly all room on the servers of a clu
         },
       });
       const outcome = result && "error" in result ? result.error.message : String(result?.status);
-      assert.match(outcome, losesArchive ? /the original stream was put back$/ : /^restored$/);
+      assert.match(outcome, losesArchive ? /rolled back to its original state$/ : /^restored$/);
       const { config, state } = await api.streamInfo("S");
       assert.deepEqual([state.messages, config.max_bytes, config.description ?? ""], [50, 3_900_000, ""]);
     }

@@ -111,10 +111,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
     it("is refused if the server has no room for them", async () => {
       await using session = await open("OPEN");
       const { result, left } = await replace(session, { max_bytes: 3900 * kib }, [messages(1), messages(30, 10 * kib)]);
-      assert.match(
-        errorOf(result),
-        /could not be put back if the restore failed: the server or the account has no room/,
-      );
+      assert.match(errorOf(result), /: not enough storage on the server or in the account/);
       assert.equal(left, 31);
     });
 
@@ -131,7 +128,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       await using session = await open("FULL");
       const config = { storage: "memory", max_msgs: 4 };
       const { result, left } = await replace(session, config, [messages(6), messages(2)], { losesArchive: true });
-      assert.match(errorOf(result), /the original stream was put back/);
+      assert.match(errorOf(result), /rolled back to its original state/);
       assert.equal(left, 4);
     });
 
@@ -166,7 +163,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
         liftMaxAge: true,
         losesArchive: true,
       });
-      assert.match(errorOf(result), /the original stream was put back/);
+      assert.match(errorOf(result), /rolled back to its original state/);
       assert.equal(left, 5);
     });
   });

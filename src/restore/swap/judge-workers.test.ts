@@ -22,23 +22,23 @@ describe("what a swap says about workers", () => {
     const { faults, notes } = atTheEnd([seen({ name: "tasks" }), seen({ isActive: true })]);
     assert.deepEqual(faults, [
       {
-        text: 'no worker has returned to consumer "tasks" within a minute',
-        hint: "Restart its workers. Some clients stop or hang when a swap ends their pulls.",
+        text: 'no client resumed reading from consumer "tasks" within a minute',
+        hint: "Restart the consumer's clients. Some clients exit or hang when a swap interrupts their pull requests.",
       },
     ]);
-    assert.deepEqual(notes, ['a worker is back at consumer "work"']);
+    assert.deepEqual(notes, ['a client resumed reading from consumer "work"']);
   });
 
   it("MG-56: the only worker is back once it pulls or gets a message, and the note says what is unknown", () => {
     for (const pullsAfter of [0, 1]) {
       const { faults, notes } = atTheEnd([seen({ cutOff: 1, pullsAfter, isActive: true })]);
       assert.deepEqual(faults, []);
-      assert.match(notes.join(), /were cut off; a worker is back, but if there are several, check each/);
+      assert.match(notes.join(), /were interrupted; at least one client resumed, but check any others/);
     }
   });
 
   it("MG-57: a worker that is back hides none that hangs", () => {
-    const some = /not all workers were seen to return. Restart all its workers/;
+    const some = /some clients may not have resumed. Restart all clients/;
     // The pull of the healthy worker has ended in the hold.
     assert.match(faultsOf({ pullsBefore: 2, cutOff: 1, pullsAfter: 1, isActive: true }), some);
     // Deliveries do not say to whom they went.
@@ -56,9 +56,9 @@ describe("what a swap says about workers", () => {
     assert.deepEqual(atTheEnd(all), {
       faults: [],
       notes: [
-        'a worker is back at consumer "work"',
-        'no worker is back yet at consumer "polls"; check again in a minute',
-        'no worker was awaited at the paused consumer "rests"',
+        'a client resumed reading from consumer "work"',
+        'no client has resumed reading from consumer "polls" yet; check again in a minute',
+        'did not wait for clients of paused consumer "rests"',
       ],
     });
   });
@@ -66,6 +66,6 @@ describe("what a swap says about workers", () => {
   it("MG-58: a wait that was cut short finds no fault", () => {
     const { faults, notes } = judgeWorkers([seen({ cutOff: 1 })], { isTimeUp: false });
     assert.deepEqual(faults, []);
-    assert.match(notes.join(), /^the workers of consumer "work" were not seen to return/);
+    assert.match(notes.join(), /^could not confirm that clients of consumer "work" resumed/);
   });
 });

@@ -31,7 +31,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       await purgeAfterBackup(stage);
 
       const stop = startController(stage.nc, { stream: { name: "S", subjects: ["S.>"] }, consumers: [] }, 1);
-      assert.doesNotMatch(await stage.expect(0, ...words).finally(stop), /created the stream again/);
+      assert.doesNotMatch(await stage.expect(0, ...words).finally(stop), /created the stream/);
       assert.equal((await askLeader(stage.nc, "S")).messages.length, messages);
       assert.deepEqual(await stage.streamNames(), ["S"]);
     });
@@ -139,6 +139,6 @@ it("MG-16: a replacement keeps out a controller whose subjects have changed sinc
 
   const stop = startController(stage.nc, { stream, consumers: [] }, 1);
   const said = await stage.expect(0, "restore", "latest", "--if-exists", "replace", "--safety-snapshot").finally(stop);
-  assert.doesNotMatch(said, /created the stream again/);
+  assert.doesNotMatch(said, /created the stream/);
   assert.deepEqual([(await stage.info("S")).state.messages, await stage.streamNames()], [20, ["S"]]);
 });

@@ -66,7 +66,10 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       const publisher = new Publisher(stage.nc, { name: "new", subjectOf: () => "A.new", timeoutMs: 60_000 });
       await publisher.start().acknowledged(3);
       const said = await stage.expect(0, ...append("A")).finally(() => publisher.stop());
-      assert.match(said, /31 messages come back.*new sequences and times.*lose their Nats-Rollup/s);
+      assert.match(
+        said,
+        /31 messages will be restored.*new sequence numbers and timestamps.*Nats-Rollup headers are removed/s,
+      );
       assert.deepEqual(
         publisher.sent.filter(({ seq }) => seq === 0),
         [],
@@ -141,8 +144,8 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         await read("newer", 0);
         await purgeStream(stage.nc, "TWICE", { filter: "TWICE.old" });
         const said = await stage.expect(0, ...append("TWICE"), "--dry-run");
-        assert.match(said, /"gap" .*up to (9|10) messages twice/);
-        assert.match(said, /"newer" .*up to 10 messages twice/);
+        assert.match(said, /"gap" [^"]*Up to (9|10) messages may be delivered twice/);
+        assert.match(said, /"newer" [^"]*Up to 10 messages may be delivered twice/);
       },
     );
 
@@ -152,9 +155,12 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await stage.kill(nth("B.old", 1_200), ...append("B"));
       await eventually(async () => assert.equal(await countOf("B"), 1_200));
       await sleep(500);
-      assert.match(await stage.expect(0, "undo", "B", "--yes"), /300 messages come back.*Back already: 1,200/s);
+      assert.match(
+        await stage.expect(0, "undo", "B", "--yes"),
+        /300 messages will be restored.*earlier append: 1,200/s,
+      );
       for (const again of [append("B"), ["undo", "B", "--no-append", "--yes"], ["undo", "B", "--to", moment, "--yes"]])
-        assert.match(await stage.expect(0, ...again), /nothing comes back/);
+        assert.match(await stage.expect(0, ...again), /no messages to restore/);
       assert.deepEqual(await stage.texts("B"), old);
       await expectNoReceipts();
     });
@@ -184,9 +190,9 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await stage.kill(nth("Q.job", 120), "undo", "Q", "--yes");
       await isDone(125);
       await sleep(500);
-      assert.match(await stage.expect(0, "undo", "Q", "--yes"), /180 messages come back/);
+      assert.match(await stage.expect(0, "undo", "Q", "--yes"), /180 messages will be restored/);
       await isDone(305);
-      assert.match(await stage.expect(0, "undo", "Q", "--yes"), /nothing comes back/);
+      assert.match(await stage.expect(0, "undo", "Q", "--yes"), /no messages to restore/);
       assert.deepEqual(worker.got, [...fresh, ...old]);
     });
 
@@ -212,15 +218,15 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
     it("MG-38: pushes no live message out, although its headers take room", async () => {
       await purged("F", 20, { max_bytes: 3_000 });
       const fresh = await stage.publish("F.new", "new", 5);
-      assert.match(await stage.expect(0, ...append("F")), /Left out: .* that max_bytes would remove/);
+      assert.match(await stage.expect(0, ...append("F")), /warning: skipping .* that max_bytes would remove/);
       const texts = await stage.texts("F");
       assert.deepEqual([texts.slice(0, 5), texts.at(-1)], [fresh, "old-20"]);
     });
 
     it("MG-38: refuses what a publish would change, and changes nothing", async () => {
       const cases = [
-        ["G", { subject_transform: { src: "G.*", dest: "G.{{wildcard(1)}}" } }, /subject_transform would change/],
-        ["H", { max_msg_size: 100 }, /larger than 100 B with its new headers/],
+        ["G", { subject_transform: { src: "G.*", dest: "G.{{wildcard(1)}}" } }, /subject_transform would rewrite/],
+        ["H", { max_msg_size: 100 }, /exceed 100 B with the added headers/],
       ] as const;
       for (const [name, config, reason] of cases) {
         await purged(name, 20, config);

@@ -101,7 +101,7 @@ describe("an append to a stream that changes while the plan is shown", () => {
     await scene.backUp();
     await purgeStream(scene.nc, scene.name);
     const result = await scene.undo({ append: true });
-    assert.match("error" in result ? result.error.message : "", /the account maps MAPPED\.a/);
+    assert.match("error" in result ? result.error.message : "", /subject mapping applies to MAPPED\.a/);
     assert.deepEqual(await scene.texts(), ["1"]);
   });
 });

@@ -14,7 +14,7 @@ it("a subject is unknown until one of its messages has been read back", async ()
   for (const subject of ["q.a", "q.a"]) await api.connection.request(subject);
   await api.request("STREAM.MSG.DELETE.Q", { seq: 1 });
   await proof.check(message, 1);
-  assert.match(proof.notes.join(), /unknown whether the account maps q\.a/);
+  assert.match(proof.notes.join(), /cannot check for subject mappings on q\.a/);
   await proof.check(message, 2);
   assert.deepEqual(proof.notes, []);
 });
