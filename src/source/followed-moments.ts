@@ -103,7 +103,7 @@ function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | 
   if (seen.from > at.getTime()) return undefined;
   const [from, to] = [seen.from, seen.to].map((ms) => new Date(ms).toISOString()) as [string, string];
   if (end)
-    return [`${end.reason} between ${from} and ${to}; this is assumed to have happened after the specified time`];
+    return [`${end.reason} between ${from} and ${to}; assuming that the change happened after the specified time`];
   return seen.to - seen.from > gapMs ? [gapWarning(from, to)] : undefined;
 }
 

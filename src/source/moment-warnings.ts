@@ -43,7 +43,7 @@ function logWarnings({ warnings = [] }: StreamState, { record, requeued }: Strea
   const extra = countText(counted - state.messages, "message");
   return [
     ...warnings,
-    `includes ${extra} already deleted by ${takenAt}, because the server did not report the deleted sequence numbers`,
+    `includes ${extra} deleted before ${takenAt}, because the server did not report the deleted sequence numbers`,
   ];
 }
 
@@ -73,7 +73,7 @@ function timeWarnings(state: StreamState, { between, record, requeued }: StreamR
   }
   if (removed.count > 0) {
     warnings.push(
-      `up to ${named(removed, "may be included despite being removed before the specified time")}: purged, deleted or replaced ` +
+      `includes up to ${named(removed, "that may not have existed at the specified time")}: purged, deleted or replaced ` +
         `between the backups of ${entry.takenAt} and ${next?.takenAt}`,
     );
   }

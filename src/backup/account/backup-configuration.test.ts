@@ -33,7 +33,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12")) {
       const [made] = await backupConfiguration(session, { directory, data: true });
       assert.ok(made?.status === "backed-up", JSON.stringify(made));
       assert.ok(made.files.includes("stream_CACHE.tgz"));
-      assert.match(made.notes.join(), /memory storage, which relight account restore preserves/);
+      assert.match(made.notes.join(), /relight account restore keeps memory storage/);
 
       await session.api.deleteStream("CACHE");
       const { streams } = await readConfiguration(directory);

@@ -19,7 +19,8 @@ export function followText(event: FollowEvent): string {
   if (event.kind === "interrupted")
     return `continuous backup of ${keyOf(event)} is paused until the next snapshot: ${event.reason}`;
   const every = (ms: number): string => `every ${durationWords(ms).replace(/^1 /, "")}`;
-  const sooner = event.sizeWithinMs < event.withinMs ? ` (${every(event.sizeWithinMs)} if its size changes)` : "";
+  const sooner =
+    event.sizeWithinMs < event.withinMs ? ` (${every(event.sizeWithinMs)} if the stream size changes)` : "";
   const polled = `${keyOf(event)} is polled ${every(event.withinMs)}${sooner}`;
   if (event.by === "consumer") return `${keyOf(event)} is backed up in real time, as messages arrive`;
   if (event.mayGetConsumer) return `${polled} when idle, and backed up in real time when busy`;

@@ -82,7 +82,7 @@ export class ExpectedDeletions {
     // The release of a deleted stream would end its other losses too.
     if (!isReported && openLosses(entry, restores).length > 0) return "an earlier data loss is unresolved";
     const record = await this.#repository.readRecord(entry.record).catch(unlessUnreadable);
-    if (!record) return "its last backup cannot be read";
+    if (!record) return "the last backup cannot be read";
     const last = { entry, record, restores };
     if (hasDeletionEvent(last, usableEvents)) return undefined;
     if (isReported) return "the data loss was already reported";

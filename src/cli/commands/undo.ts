@@ -52,7 +52,7 @@ export function registerUndo(parent: Command): void {
       .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
       .summary("restore a stream's lost messages and keep newer messages")
       .description(
-        "Recovers from a stream's most recent data loss: a purge, a deletion or a recreation. Shows a plan, and asks for\n" +
+        "Recovers from a stream's most recent data loss: a purge, a deleted stream or a recreated stream. Shows a plan, and asks for\n" +
           "confirmation before changing a stream that exists or may have failed to load. Without a stream name, lists the\n" +
           "data losses that can be undone.\n\n" +
           "By default, the stream is deleted and rebuilt (a swap), so restored messages keep their sequence numbers and timestamps.\n" +
@@ -88,8 +88,8 @@ export function registerUndo(parent: Command): void {
       "undo KV_conf --key db.host",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
-      "\nExit codes: 0 success or nothing to undo, 1 failed or rejected, 2 confirmation required but no terminal, 3 incomplete,\n" +
-      "needs attention or requires --at, 11 stream locked by another process,\n" +
+      "\nExit codes: 0 success or nothing to undo, 1 failed or rejected, 2 confirmation required (no terminal),\n" +
+      "3 incomplete or action required (such as passing --at), 11 stream locked by another process,\n" +
       "130 cancelled.\n",
   );
   addSiteOptions(addConnectionOptions(command), "undo").action((stream: string | undefined, flags: Flags) =>

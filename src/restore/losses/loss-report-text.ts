@@ -100,7 +100,7 @@ function inBackupSentences({
     case "history":
       return [
         `${amount} older than the restored tail, in ${place}`,
-        "The stream is unavailable during a merge, so run this off-peak",
+        "To merge the older messages (causes downtime, so run off-peak)",
       ];
     case "damaged":
       return [`${amount} in ${place} could not be read. Check for an intact copy of the repository`, toGet];

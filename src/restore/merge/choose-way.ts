@@ -85,7 +85,7 @@ export function chooseWay(swap: PlannedMerge, append: PlannedAppend | undefined,
   // The restore of a site repeats the warnings when it has ended.
   const mayCancel =
     unfinished?.saved.length === 0 && !choices.withOrigins
-      ? [`to cancel the undo and unblock the stream's consumers: ${cancel}`]
+      ? [`consumers are still blocked by an unfinished undo. To cancel the undo instead: ${cancel}`]
       : [];
   const offering = (one: Refusal): Refusal => (mayAppend ? { ...one, hint: `${one.hint} ${appendOffer}` } : one);
   return withPlan(swap, {
@@ -122,7 +122,7 @@ function appendPlan(plan: RestorePlan, append: PlannedAppend, { live }: PlannedM
     config: lifts ? { ...config, max_age: 0 } : config,
     route: "by-message",
     settleConfig: false,
-    changes: lifts ? ["max_age will be removed"] : [],
+    changes: lifts ? ["max_age: removed"] : [],
     refusals: [],
     warnings: [
       ...warningsOfMessages(append.older),

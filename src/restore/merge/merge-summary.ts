@@ -192,7 +192,7 @@ export function mergeWarnings({
     ({ name, config: own }) => own.durable_name && !names.has(name) && !comingBack.has(name),
   );
   if (deleted.length > 0) {
-    warnings.push(`skipped ${consumerNames(deleted)} (deleted after the backup)up, and not brought back`);
+    warnings.push(`skipped ${consumerNames(deleted)} (deleted after the backup)`);
   }
   if (config.allow_msg_counter === true && live.sequences.count > 0) {
     warnings.push(

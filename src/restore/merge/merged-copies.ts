@@ -56,12 +56,12 @@ export class MergedCopies {
     const warnings: string[] = [];
     if (mirrors.length > 0) {
       warnings.push(
-        `to avoid duplicates in ${nameList(mirrors)}, merge ${nameList([origin, ...mirrors])} in one run with ${Flag.ifExists} merge`,
+        `to avoid duplicates in ${nameList(mirrors)}, restore ${nameList([origin, ...mirrors])} in one run with ${Flag.ifExists} merge`,
       );
     }
     if (aggregates.length > 0) {
       warnings.push(
-        `merging ${nameList([origin, ...aggregates])} in one run with ${Flag.ifExists} merge avoids duplicates only in streams that were also recreated or rolled back after their backup`,
+        `a combined merge of ${nameList([origin, ...aggregates])} (${Flag.ifExists} merge) avoids duplicates only in streams that were also recreated or rolled back after their backup`,
       );
     }
     // On 2.15, a source gets a start sequence that skips whatever it has copied by then.

@@ -81,7 +81,7 @@ export async function planBucket(
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
   const changes =
     action === "merge"
-      ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age will be removed"] : [])]
+      ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age: removed"] : [])]
       : [];
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
@@ -211,7 +211,7 @@ async function conditionWarnings({ api }: Session, { info: { config }, writes }:
   return [
     ...(isUnguarded
       ? [
-          "new keys are written without a revision check, which would stall the bucket's mirror; stop any clients that may create the same keys",
+          "stop any clients that may create keys during the restore: missing keys are written without a revision check to avoid stalling the bucket's mirror",
         ]
       : []),
     ...(config.republish

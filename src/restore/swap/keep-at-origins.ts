@@ -54,7 +54,7 @@ export async function keepAtOrigins(api: JetStreamApi, copy: StreamConfig): Prom
         const text = `interest stream "${origin.name}" would discard messages while "${copy.name}" is being swapped`;
         throw new RelightError(
           "RESTORE_REFUSED",
-          `${text}, and creating a consumer to retain them failed: ${asRelightError(error).message}`,
+          `${text}; failed to create a consumer to retain them: ${asRelightError(error).message}`,
           {
             context: { stream: copy.name },
             hint: "Allow this user to create one more consumer on the origin stream.",
@@ -87,7 +87,7 @@ export async function keepForCopies(api: JetStreamApi, origin: StreamConfig): Pr
     (error: unknown) => ({
       faults: [
         {
-          text: `${names} may miss messages, because creating a consumer to retain them failed: ${asRelightError(error).message}`,
+          text: `${names} may miss messages: failed to create a temporary consumer: ${asRelightError(error).message}`,
           hint,
         },
       ],

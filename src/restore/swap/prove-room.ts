@@ -72,7 +72,7 @@ export async function proveRoom(
       hint: where === unreserved ? `Raise ${limit}, or lower the max_bytes of another stream.` : makeRoom,
     });
   };
-  const within = `more within the server's ${limit}`;
+  const within = `of free space within the server's ${limit}`;
   const unreserved = `of unreserved ${limit} on the server`;
   if (api.connection.info?.cluster) {
     // With `max_bytes`, the servers have reserved its room already.
@@ -93,7 +93,8 @@ export async function proveRoom(
   }
   await require(room.grows, within, () => mayReserve(api, config, room.grows));
   // The disk comes first: a stream that meets a full disk stops JetStream, and a restore only fails.
-  const where = room.stages > 0 ? `more on the server's disk and within its ${limit}` : "more on the server's disk";
+  const where =
+    room.stages > 0 ? `of free disk space on the server, within ${limit}` : "of free disk space on the server";
   await require(onDisk, where, () => mayUnpack(context, job, stream, room));
   await require(room.grows, within, () => mayStore(context, api, config, room.grows));
 }

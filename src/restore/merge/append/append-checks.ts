@@ -26,7 +26,7 @@ export function streamRefusal({ config }: StreamInfo, isBeingSwapped: boolean): 
   if (config.sealed) return refusal("the stream is sealed");
   if (!config.subjects?.length) return refusal("the stream has no subjects");
   if (config.no_ack === true) return refusal("the stream has no_ack set, so publishes cannot be confirmed");
-  if (config.allow_msg_counter === true) return refusal("they would increment the stream's counters again");
+  if (config.allow_msg_counter === true) return refusal("counters in the stream would be incremented twice");
   return undefined;
 }
 
@@ -91,9 +91,7 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
   return [
     ...(dest ? [`appended messages are republished to ${dest} again`] : []),
     ...(copies.length > 0
-      ? [
-          `mirrors and sourcing streams receive appended messages as new messages, even if they have the originals: ${names}`,
-        ]
+      ? [`downstream streams receive appended messages as new messages, even if they have the originals: ${names}`]
       : []),
     ...(dest || copies.length > 0
       ? ["downstream streams need capacity for the appended messages, or their limits will remove older messages"]

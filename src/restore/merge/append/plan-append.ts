@@ -129,7 +129,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     return { name, from, gets, twice: appendedRepeats + liveRepeats, ...(liveRepeats > 0 && { liveRepeats }) };
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
-  const notBack = `an append cannot restore ${consumerNames(staysGone)}, deleted with the original stream; only a swap can`;
+  const notBack = `an append does not restore ${consumerNames(staysGone)} (deleted with the original stream); a swap is required`;
   const { state } = live.info;
   const { reach } = receivers;
   const after = {

@@ -86,7 +86,7 @@ export class DeletedByAccident {
     if (skipped.length > 0) {
       warnings.push(
         `the mass deletion may also have removed ${describe(skipped.map(({ key }) => key))}, so the data loss will remain unresolved; ` +
-          `to resolve it, run undo with ${Flag.key} '${allKeysPattern(kind)}' or run release`,
+          `run undo with ${Flag.key} '${allKeysPattern(kind)}' to restore the ${entryWord(kind)}s, or run release to accept the loss`,
       );
     }
     return warnings;

@@ -44,7 +44,7 @@ export function mirroredValueWarnings(mirrors: readonly BucketContents[], writes
     const { length } = writes.filter(({ old }) => old?.from === mirror);
     const { name } = mirror.origin.config;
     if (length === 0) return [];
-    const instead = `a merge keeps newer values; use undo with ${Flag.at} to revert to a point in time`;
-    return `using ${countText(length, "newer value")} from mirror "${name}" instead of the backup (${instead})`;
+    const instead = `To revert to a point in time instead, run undo with ${Flag.at}`;
+    return `using ${countText(length, "value")} from mirror "${name}", which is newer than the backup. ${instead}`;
   });
 }

@@ -189,7 +189,8 @@ const withoutRoom = ({ removedAgain }: MergePlan): MergePlan["removedAgain"] =>
 
 const takenLines = ({ fromCopies }: MergePlan): string[] =>
   fromCopies.map(
-    ({ stream, messages }) => `Taken from stream "${stream}" (not in the backup): ${countText(messages, "message")}.`,
+    ({ stream, messages }) =>
+      `Includes ${countText(messages, "message")} from stream "${stream}" (missing from the backup).`,
   );
 
 function stayingLines(
@@ -212,7 +213,7 @@ const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: 
   appended: (span) =>
     `Already restored by an earlier append: ${countText(span.messages, "message")} (original ${sequencesText(span)}).`,
   gone: (span) =>
-    `skipping ${countText(span.messages, "message")} (original ${sequencesText(span)}) restored earlier and since removed from the stream. To restore unprocessed messages again, run undo with ${Flag.at}`,
+    `skipping ${countText(span.messages, "message")} (original ${sequencesText(span)}) previously restored but no longer in the stream. To restore the messages again if they were not processed, run undo with ${Flag.at}`,
   fired: (span) =>
     `skipping ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have already fired`,
 };
