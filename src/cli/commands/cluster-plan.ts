@@ -20,14 +20,15 @@ import { performCommand } from "../perform-command.ts";
 export function registerClusterPlan(parent: Command): void {
   const command = parent
     .command("plan")
-    .summary("show the steps that recover the cluster, and do none of them")
+    .summary("show a recovery plan without changing the cluster")
     .description(
-      "Looks at the cluster twice, 12 s apart, and says what is lost, what you have to do, and what Relight will do. With\n" +
-        `${Flag.explain} it prints the steps in order, each with its reason, its risk and what blocks it. The plan changes nothing in\n` +
-        "the cluster; `relight cluster apply` does its steps. Exit code 0: Relight can do all of it, or there is nothing to do; 3: something is left for a person.",
+      "Checks the cluster twice, 12 s apart, and shows any data loss, the actions required from you, " +
+        `and the steps that \`relight cluster apply\` would run. Pass ${Flag.explain} to list every step ` +
+        "with its reason, risk and blockers. The cluster is not modified.\n\n" +
+        "Exits with code 0 if there is nothing to do or the plan needs no manual action, and with code 3 otherwise.",
     );
   addLedgerOptions(addRecoveryOptions(command))
-    .addOption(jsonOption("one JSON document on stdout: schemas/cluster-plan.json"))
+    .addOption(jsonOption("print the plan as JSON (schema: schemas/cluster-plan.json)"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -35,9 +36,9 @@ export function registerClusterPlan(parent: Command): void {
         "  relight cluster plan --system-context sys --gone n3 -r /backups/nats\n" +
         "  relight cluster plan --system-context sys --gone n3 --backups ./all\n" +
         "  relight cluster plan --system-context sys --gone n3 --json > plan.json\n" +
-        "\nEvery `relight cluster` command remembers which streams there are, what they hold and where. Run `relight cluster status`\n" +
-        "regularly while the cluster is healthy. Otherwise nobody knows what a stream on a dead server held, and no backup can be\n" +
-        "shown to cover it.\n",
+        "\nEvery `relight cluster` command records the state and placement of all streams in the cluster\n" +
+        "ledger. Run `relight cluster status` regularly while the cluster is healthy. Without an\n" +
+        "up-to-date ledger, Relight cannot check whether a backup covers the streams of a lost server.\n",
     );
   addSiteOptions(addClusterOptions(command)).action((flags: RecoveryFlags) => showClusterPlan(command, flags));
 }
@@ -54,8 +55,7 @@ export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise
         accept: flags.accept ?? [],
         words: operatorWords(flags),
         signal,
-        onWait: (ms) =>
-          printMessage(`Looking again in ${Math.ceil(ms / 1000)} s: one probe is not enough for a plan.\n`),
+        onWait: (ms) => printMessage(`Checking the cluster again in ${Math.ceil(ms / 1000)} s to confirm its state.\n`),
         onReading: reportReading,
       });
       tellNewLedger(planned.file, printNotice);
@@ -82,7 +82,7 @@ async function printPlan(
   const advice = advise(facts);
   const notSeen = blindSpots(clusterState.later);
   if (advice !== null && !explain) {
-    for (const text of refused) printNotice({ text: `not counted as a backup: ${text}` });
+    for (const text of refused) printNotice({ text: `skipped an unusable backup: ${text}` });
     return printText(suggest(renderBriefPlan(advice, notSeen)));
   }
   const text = renderClusterPlan(plan, {
@@ -98,5 +98,5 @@ async function printPlan(
 
 /** Says on stderr that backups are read, which can take long. */
 export function reportReading(backups: number, bytes: number): void {
-  printMessage(`Reading ${countText(backups, "unproven backup")} (${formatBytes(bytes)}).\n`);
+  printMessage(`Verifying ${countText(backups, "backup")} (${formatBytes(bytes)}).\n`);
 }

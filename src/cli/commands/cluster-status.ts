@@ -23,19 +23,20 @@ interface StatusFlags extends BackupSourceFlags {
 export function registerClusterStatus(parent: Command): void {
   const command = parent
     .command("status")
-    .summary("show which streams have lost a replica, their quorum or everything")
+    .summary("show the health of servers, streams and the meta group")
     .description(
-      "Shows the state of the streams, the servers and the meta group, and says what it could not see. When something is wrong it\n" +
-        "says what is lost and what to do next; with the backups, that is the same as in the plan and in the agent's alarm.\n" +
-        "Before it gives that advice, it looks again after 12 s, since a cluster needs 10 s to miss a server.\n" +
-        "It changes nothing in the cluster, and remembers what it saw: a later recovery needs that.\n" +
-        "Exit code 0: all is well; 3: something is wrong.",
+      "Shows the health of the servers, the streams and the meta group, and lists anything that could not " +
+        "be checked. If there is a problem, the cluster is checked again after 12 s, because NATS takes 10 s " +
+        "to detect a failed server. The output then shows any data loss and the next steps. Specify your " +
+        "backups to get the same advice as from `relight cluster plan` and the agent's alarms.\n\n" +
+        "The cluster is not modified. Its state is saved in the cluster ledger for use in a later recovery.\n\n" +
+        "Exits with code 0 if the cluster is healthy, and with code 3 otherwise.",
     )
     .addOption(flagOption("once"))
     .addOption(flagOption("all"))
     .addOption(flagOption("explain"))
     .addOption(flagOption("backups"))
-    .addOption(jsonOption("one JSON document on stdout, with the whole cluster state"))
+    .addOption(jsonOption("print the full cluster state as JSON"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -57,7 +58,7 @@ export function registerClusterStatus(parent: Command): void {
           once,
           signal,
           onWait: (ms) =>
-            printMessage(`Something is wrong; looking again in ${Math.ceil(ms / 1000)} s (not with ${Flag.once}).\n`),
+            printMessage(`Problem detected. Checking again in ${Math.ceil(ms / 1000)} s (skip with ${Flag.once}).\n`),
           onNotice: printNotice,
         });
       },

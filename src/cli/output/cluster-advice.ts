@@ -5,18 +5,23 @@ import { printText } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
 
-/** The advice as lines of text: what is lost, what a person has to do, and what Relight will do. */
-export function adviceLines({ losses, steps, otherwise, work, servers }: Advice): readonly string[] {
-  const heading = servers.length > 0 ? "Lost or at risk:" : "Lost:";
+/** The advice as lines of text: what is lost, what a person has to do, and, unless compact, what Relight will do. */
+export function adviceLines(advice: Advice, { isCompact = false } = {}): readonly string[] {
+  const { steps, otherwise, work } = advice;
   return [
-    ...(losses.length === 0
-      ? ["Nothing that Relight knows of is lost."]
-      : [heading, ...losses.map((text) => `  ${text}`)]),
-    "What to do:",
+    ...lossLines(advice, isCompact),
+    "Next steps:",
     ...steps.flatMap((step, index) => stepLines(`${index + 1}.`, step)),
-    ...(work === null ? [] : [`      Relight will then ${work}.`]),
+    ...(work === null || isCompact ? [] : [`      This will ${work}.`]),
     ...(otherwise === null ? [] : stepLines("Or", otherwise)),
   ];
+}
+
+function lossLines({ losses, servers }: Advice, isCompact: boolean): readonly string[] {
+  if (losses.length === 0) return ["No data loss detected."];
+  const heading = servers.length > 0 ? "Data lost or at risk:" : "Data loss:";
+  if (isCompact && losses.length === 1) return [`${heading} ${losses[0]}`];
+  return [heading, ...losses.map((text) => `  ${text}`)];
 }
 
 /** A command has a line of its own, so that it can be copied. */
@@ -29,7 +34,7 @@ function stepLines(label: string, { text, command }: AdvisedStep): readonly stri
 export function printAccepted(ledger: Ledger | undefined, accept: readonly string[] = []): void {
   for (const known of ledger?.streams ?? []) {
     if (!known.loss || !accept.includes(shownNames().inText(streamKey(known.account, known.name)))) continue;
-    printText(`Accepted: ${lossText(known, { ...known.loss, consumers: [] })}.\n`);
+    printText(`Accepted data loss: ${lossText(known, { ...known.loss, consumers: [] })}.\n`);
     const skipped = skippedText(known);
     if (skipped) printText(`  Note: ${skipped}\n`);
   }

@@ -32,8 +32,8 @@ describe("a plan as text", () => {
       backups: [backup("ONE", 500, { settings: one })],
       ledger: rememberingServer("n3", 25_000, null),
     });
-    assert.match(text, /^1\. READY {2}add-node .*for a person$/m);
-    assert.match(text, /^READY {2}5 steps, step 2 can be done now\. 1 of 5 steps needs a person\.$/m);
+    assert.match(text, /^1\. READY {2}add-node .*\(manual\)$/m);
+    assert.match(text, /^READY {2}5 steps\. Step 2 is ready to run\. 1 of 5 steps requires manual action\.$/m);
   });
 
   it("names --without-spare only when fewer replicas are acceptable", () => {
@@ -61,13 +61,10 @@ describe("a plan as text", () => {
     const covered = rendered({ ...lost, backups: names.map((name) => backup(name)) });
     const of = (kind: string): number => covered.match(new RegExp(`^\\d+\\. [A-Z]+ +${kind}`, "gm"))?.length ?? 0;
     assert.deepEqual(["peer-remove", "delete-stub", "restore"].map(of), [1, 2, 2]);
-    assert.match(
-      covered,
-      / {3}\.\.\. and 28 more like this: restore APP\/S12, APP\/S13, .* and 23 more \(--json has all\)/,
-    );
+    assert.match(covered, / {3}\.\.\. and 28 similar steps: restore APP\/S12, APP\/S13, .* and 23 more \(see --json\)/);
     const uncovered = rendered(lost);
-    assert.match(uncovered, /Blocked: +by 24 more \(--json has all\)/);
+    assert.match(uncovered, /Blocked: +and 24 more \(see --json\)/);
     assert.ok(uncovered.split("\n").length < 60, uncovered);
-    assert.match(uncovered, /--backups <dir> +restore from this backup/);
+    assert.match(uncovered, /^ +--backups <dir> +\w/m);
   });
 });

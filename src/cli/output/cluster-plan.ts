@@ -2,7 +2,7 @@ import type { Advice } from "../../cluster/advice/advice.ts";
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { Flag } from "../../hints/flag.ts";
-import { readableTimes, shortNameList } from "../../text/text.ts";
+import { countText, readableTimes, shortNameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { adviceLines } from "./cluster-advice.ts";
 import { notSeenLines } from "./cluster-findings.ts";
@@ -56,14 +56,14 @@ export function renderClusterPlan(
   lines.push("", ...(applied ? [] : leftForPerson(plan)));
   for (const note of plan.notes) lines.push(`Note: ${readableTimes(note)}`);
   if (plan.steps.length > 0) {
-    for (const { text, hint } of plan.hazards) lines.push(`Known fault: ${text}. ${hint}`);
+    for (const { text, hint } of plan.hazards) lines.push(`Known issue: ${text}. ${hint}`);
   }
   lines.push(...notSeenLines(notSeen));
   const versions = plan.versions.length > 0 ? ` nats-server ${plan.versions.join(", ")}.` : "";
-  lines.push(`As of ${readableTimes(plan.takenAt)}, ${probes === 1 ? "one probe" : "two probes"}.${versions}`);
+  lines.push(`Checked at ${readableTimes(plan.takenAt)} (${countText(probes, "probe")}).${versions}`);
   if (!applied) {
-    lines.push(plan.steps.length === 0 ? "Nothing was changed." : "This is a plan only: nothing was done.");
-    if (ledger !== null) lines.push(`Remembered in ${ledger}.`);
+    lines.push(plan.steps.length === 0 ? "No changes were made." : "This is only a plan. No changes were made.");
+    if (ledger !== null) lines.push(`Cluster ledger: ${ledger}`);
     if (advice) lines.push("", ...adviceLines(advice));
   }
   return `${lines.join("\n")}\n`;
@@ -77,7 +77,7 @@ export function renderBriefPlan(advice: Advice, notSeen: readonly BlindSpot[]): 
     ...notSeenLines(notSeen),
     ...adviceLines(advice),
     "",
-    `Nothing was changed. ${Flag.explain} shows each step with its evidence.`,
+    `No changes were made. Pass ${Flag.explain} to see each step in detail.`,
   ];
   return `${lines.join("\n")}\n`;
 }
@@ -85,9 +85,7 @@ export function renderBriefPlan(advice: Advice, notSeen: readonly BlindSpot[]): 
 function renderStep(step: PlanStep, number: number, plan: ClusterPlan, color: boolean): readonly string[] {
   const { state, kind, by, why, risk, undo, blockers, evidence } = step;
   const mark = paint(stateColors[state], state.toUpperCase(), color);
-  const lines = [
-    `${number}. ${mark}  ${stepName(step)}${by === "operator" ? ", for a person" : ""}${when(step, plan)}`,
-  ];
+  const lines = [`${number}. ${mark}  ${stepName(step)}${by === "operator" ? " (manual)" : ""}${when(step, plan)}`];
   const add = (label: string, text: string): void => {
     lines.push(`     ${`${label}:`.padEnd(12)}${readableTimes(text)}`);
   };
@@ -100,9 +98,9 @@ function renderStep(step: PlanStep, number: number, plan: ClusterPlan, color: bo
     if (!hints.has(hint)) add("Hint", hint);
     hints.add(hint);
   }
-  if (blockers.length > shownLines) add("Blocked", `by ${blockers.length - shownLines} more (${Flag.json} has all)`);
-  for (const line of evidence.slice(0, shownLines)) add("Seen", line);
-  if (evidence.length > shownLines) add("Seen", `${evidence.length - shownLines} more (${Flag.json} has all)`);
+  if (blockers.length > shownLines) add("Blocked", `and ${blockers.length - shownLines} more (see ${Flag.json})`);
+  for (const line of evidence.slice(0, shownLines)) add("Evidence", line);
+  if (evidence.length > shownLines) add("Evidence", `and ${evidence.length - shownLines} more (see ${Flag.json})`);
   if (kind !== "ask" && (state === "ready" || state === "waiting")) add("Done when", step.verify.text);
   if (undo !== null) add("Undo", undo);
   else if (irreversible.has(kind)) add("Undo", "not possible");
@@ -136,7 +134,7 @@ function* argumentRows(step: PlanStep): Generator<readonly [label: string, text:
 
 /** Everything that only a person can do, in one place. Steps with the same hint share a line. */
 function leftForPerson({ steps, complete }: ClusterPlan): readonly string[] {
-  if (complete) return steps.length === 0 ? [] : ["Left for a person to decide or repair: nothing.", ""];
+  if (complete) return steps.length === 0 ? [] : ["No manual action is required.", ""];
   const codes = new Set<string>();
   const left = new Map<string, { readonly hint: string; readonly verb: string; readonly indices: number[] }>();
   for (const [index, step] of steps.entries()) {
@@ -153,7 +151,7 @@ function leftForPerson({ steps, complete }: ClusterPlan): readonly string[] {
     const targets = shortNameList(indices.flatMap((index) => (steps[index] ? [targetOf(steps[index])] : [])));
     return `  ${indices.length === 1 ? "step" : "steps"} ${numbers}, ${verb} ${targets}: ${readableTimes(hint)}`;
   });
-  return ["Left for a person to decide or repair:", ...lines, ...decisionLines(codes), ""];
+  return ["Action required:", ...lines, ...decisionLines(codes), ""];
 }
 
 /** A group of more steps than this is shown in part. */
@@ -182,7 +180,7 @@ class StepGroups {
     if (group.length <= largeGroup || group[shownOfLargeGroup - 1] !== step) return [];
     const rest = group.slice(shownOfLargeGroup);
     const names = shortNameList(rest.map(targetOf));
-    return ["", `   ... and ${rest.length} more like this: ${verbOf(step)} ${names} (${Flag.json} has all)`];
+    return ["", `   ... and ${rest.length} similar steps: ${verbOf(step)} ${names} (see ${Flag.json})`];
   }
 
   #groupOf(step: PlanStep): readonly PlanStep[] {

@@ -2,7 +2,7 @@ import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { readableTimes, shortTextList } from "../../text/text.ts";
+import { countText, readableTimes, shortTextList } from "../../text/text.ts";
 import { decisionFlags, stepName } from "./step-names.ts";
 import { suggest } from "./suggest.ts";
 
@@ -20,7 +20,8 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
   const steps = plan.steps.filter(isLasting);
   if (steps.length === 0) return [];
   const lines = steps.slice(0, shownLines).map(stepLine);
-  if (steps.length > shownLines) lines.push(`and ${steps.length - shownLines} more: relight cluster plan`);
+  if (steps.length > shownLines)
+    lines.push(`show ${countText(steps.length - shownLines, "more step")} with: relight cluster plan`);
   const blockers = new Map(steps.flatMap((step) => step.blockers).map((blocker) => [blocker.text, blocker]));
   const shown = [...blockers.values()].slice(0, shownLines);
   for (const [index, { text, hint }] of shown.entries()) {
@@ -30,13 +31,15 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
   }
   const flags = decisionFlags(new Set(steps.flatMap((step) => step.blockers.map(({ code }) => code))));
   if (flags.length > 0) {
-    lines.push(`  flags of relight cluster apply: ${flags.map(([flag, effect]) => `${flag} (${effect})`).join(", ")}`);
+    lines.push(
+      `  options for relight cluster apply: ${flags.map(([flag, effect]) => `${flag} (${effect})`).join(", ")}`,
+    );
   }
   if (plan.outlook === "act") {
     const reasons = unasked.reasons.map(({ text }) => readableTimes(text));
-    if (auto && !unasked.may) lines.push(`not done by itself: ${shortTextList(reasons, shownLines)}`);
+    if (auto && !unasked.may) lines.push(`not applied automatically: ${shortTextList(reasons, shownLines)}`);
     const onlyWaits = unasked.reasons.every(({ code }) => code === "not-silent-enough");
-    if (!auto || !onlyWaits) lines.push(`to do it: ${suggest([applyCommand(steps, backups)])}`);
+    if (!auto || !onlyWaits) lines.push(`to apply: ${suggest([applyCommand(steps, backups)])}`);
   }
   return lines.map((line) => suggest(line));
 }
@@ -45,7 +48,7 @@ function stepLine(step: PlanStep): string {
   const { state, why, by, blockers } = step;
   // When a blocker has the same text, it is printed there.
   const reason = blockers.some(({ text }) => text === why) ? "" : `: ${readableTimes(why)}`;
-  return `${state.toUpperCase()}  ${stepName(step)}${by === "operator" ? ", for a person" : ""}${reason}`;
+  return `${state.toUpperCase()}  ${stepName(step)}${by === "operator" ? " (manual)" : ""}${reason}`;
 }
 
 /** The command needs `--gone` for a server that the watch only concluded to be gone. */

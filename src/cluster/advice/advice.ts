@@ -8,7 +8,7 @@ import type { OperatorWords } from "../plan/plan-request.ts";
  * this advice.
  */
 export interface Advice {
-  /** What is wrong, without a full stop: "nats-1 does not answer". */
+  /** What is wrong, without a full stop: "nats-1 is unreachable". */
   readonly cause: string;
   /** The servers that cannot serve, if they are the cause. */
   readonly servers: readonly string[];

@@ -1,5 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
-import { nameList, readableTimes, shortNameList } from "../../text/text.ts";
+import { countText, nameList, readableTimes, shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { noWords } from "../plan/plan-request.ts";
 import { serversOfKind, type View } from "../plan/view.ts";
@@ -48,36 +48,37 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
     ],
     otherwise: isUnsaved
       ? acceptStep(
-          "If there is no backup, accept the loss",
+          "If no backup exists, accept the data loss",
           missing.map(({ key }) => key),
         )
-      : acceptStep(`If the change of ${shortNameList(mayBeMeant, 3)} was intended, run`, mayBeMeant),
+      : acceptStep(`If you changed ${shortNameList(mayBeMeant, 3)} intentionally, run`, mayBeMeant),
     work: canAct ? workText(plan) : null,
     recovery: canAct || (accept.length > 0 && plan.complete) ? recovery : null,
   };
 }
 
 function causeOf(view: View, gone: readonly string[], missing: readonly Shortfall[]): string | null {
-  if (gone.length > 0) return `${nameList(gone)} will not come back`;
+  if (gone.length > 0) return `${nameList(gone)} ${gone.length === 1 ? "is" : "are"} permanently lost`;
   if (missing.length === 0) return null;
   const keys = missing.map(({ key }) => key);
-  const lost = `${shortNameList(keys, 3)} ${keys.length === 1 ? "has" : "have"} lost messages`;
+  const lost = `Data loss in ${shortNameList(keys, 3)}`;
   if (missing.some(({ mayBeMeant }) => mayBeMeant)) return lost;
   const homes = [...new Set(keys.flatMap((key) => view.memory.get(key)?.servers ?? []))].sort();
-  return homes.length === 0 ? lost : `${lost} on ${shortNameList(homes)}, as after a lost disk or a power cut`;
+  return homes.length === 0 ? lost : `${lost} (possible disk failure or power loss on ${shortNameList(homes)})`;
 }
 
 function precautions({ steps }: ClusterPlan, gone: readonly string[]): readonly AdvisedStep[] {
   const census =
-    "Check that each server has its own volume. If one does not, stop all servers before they delete more, and correct that.";
+    "Check that each server has the correct volume. " +
+    "If not, stop all servers to prevent more data loss, then fix the mounts.";
   return [
     ...(steps.some(({ id }) => id === "ask:census") ? [{ text: census }] : []),
-    ...(gone.length > 0 ? [{ text: `Make sure that ${nameList(gone)} cannot start again with the old store.` }] : []),
+    ...(gone.length > 0 ? [{ text: `Make sure ${nameList(gone)} cannot restart with the old store directory.` }] : []),
   ];
 }
 
 const backupsStep = (recovery: DecidedRecovery): AdvisedStep => ({
-  text: `Relight has found no backups. Name them with -r or ${Flag.backups} in`,
+  text: `No backups were found. Specify -r or ${Flag.backups} when you run`,
   command: recoveryCommand("apply", recovery),
 });
 
@@ -95,22 +96,22 @@ interface Circumstances {
 
 function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Circumstances): readonly AdvisedStep[] {
   const { plan, accept } = recovery;
-  const accepted = `the loss in ${shortNameList(accept, 3)}, which no backup can repair`;
+  const accepted = `the unrecoverable data loss in ${shortNameList(accept, 3)}`;
   const byPerson = isSettling ? [] : personSteps(plan.steps, cause);
   if (willAct) {
-    const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the loss above" : null;
+    const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the data loss above" : null;
     const { cluster } = recovery.words;
     const action = cluster === undefined ? "Recover the cluster" : `Restore the lost streams in cluster ${cluster}`;
-    const text = given === null ? action : `${action}, and accept ${given}`;
+    const text = given === null ? action : `${action} and accept ${given}`;
     return [{ text, command: recoveryCommand("apply", recovery) }, ...byPerson];
   }
   const acceptance = acceptStep(`Accept ${accepted}`, accept);
   if (acceptance !== null) return [acceptance, ...byPerson];
   if (byPerson.length > 0)
-    return [...byPerson, { text: "Then look again", command: recoveryCommand("plan", recovery) }];
+    return [...byPerson, { text: "Check the plan again", command: recoveryCommand("plan", recovery) }];
   const [until] = plan.steps.flatMap((step) => step.until ?? []);
-  const text = until === undefined ? "Wait a minute" : `Wait, at most until ${readableTimes(until)}`;
-  return [{ text: `${text}, and look again`, command: statusCommand }];
+  const text = until === undefined ? "Wait a minute" : `Wait until ${readableTimes(until)} at the latest`;
+  return [{ text: `${text}, then check the status again`, command: statusCommand }];
 }
 
 /** Steps with the same hint are told once. */
@@ -123,7 +124,10 @@ function personSteps(steps: readonly PlanStep[], cause: string): readonly Advise
   };
   const texts = [...byHint.values()].flatMap((same) => same.slice(0, 1).map(textOf));
   const more = texts.length - shownSteps;
-  return [...texts.slice(0, shownSteps), ...(more > 0 ? [`${more} more: see ${Flag.explain}.`] : [])].map((text) => ({
+  return [
+    ...texts.slice(0, shownSteps),
+    ...(more > 0 ? [`Pass ${Flag.explain} to see ${countText(more, "more step")}.`] : []),
+  ].map((text) => ({
     text: readableTimes(text),
   }));
 }

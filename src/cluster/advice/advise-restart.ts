@@ -1,5 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
-import { nameList, shortNameList } from "../../text/text.ts";
+import { countText, nameList, shortNameList } from "../../text/text.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { coverageOf } from "../plan/coverage.ts";
@@ -41,7 +41,7 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
   );
   const onlyCopies = [...unsaved.filter(isOnDisk), ...shared.filter((stream) => isInDoubt(view, stream))];
   const isUnknown = !view.inventoryComplete && failed.some((server) => !memoryOfServer(view, server).young);
-  const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot see"] : [])];
+  const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot list"] : [])];
   const consumers = findConsumersAtRisk(view, servers);
   const withBackedUpConsumers = consumers.filter(({ isInRepository }) => isInRepository).map(({ key }) => key);
   const words = withRestores(view, { ...view.request.words, gone: [], released: [], cluster: undefined }, [
@@ -51,17 +51,18 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
   // A server that has returned before the others may have lost streams already.
   const lost = shortfalls(view).flatMap(({ key, mayBeMeant }) => (mayBeMeant ? [] : [key]));
   const restored = [...new Set([...keysOf(saved), ...(view.request.backups.length > 0 ? lost : [])])];
+  const restoredText = restored.length === 1 ? restored[0] : countText(restored.length, "stream");
   const work = [
-    ...(restored.length > 0 ? [`restore ${shortNameList(restored, 3)}, and keep newer messages`] : []),
+    ...(restored.length > 0 ? [`restore ${restoredText} (keeping newer messages)`] : []),
     ...(withBackedUpConsumers.length > 0 ? ["restore lost consumer positions"] : []),
   ];
   const isRestored = irreplaceable.length === 0 && work.length > 0 && unsaved.length === 0;
   const last: AdvisedStep = isRestored
     ? {
-        text: lost.length > 0 ? "Then run" : "After a start with an empty store, run",
+        text: lost.length > 0 ? "Then run" : "After a restart with an empty store, run",
         command: recoveryCommand("apply", { words, accept: [] }),
       }
-    : { text: "Then look again", command: statusCommand };
+    : { text: "Check the status again", command: statusCommand };
   return {
     cause: causeOf(failed),
     servers,
@@ -74,7 +75,7 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
     ],
     steps: [...startSteps(failed), emptyStartStep(view, failed, irreplaceable), last],
     otherwise: replacementStep(view, failed),
-    work: isRestored ? work.join(", and ") : null,
+    work: isRestored ? work.join(" and ") : null,
     recovery: null,
   };
 }
@@ -111,9 +112,9 @@ function byFault(failed: readonly ServerHealth[]): Partial<Record<"silent" | "of
 function causeOf(failed: readonly ServerHealth[]): string {
   const { silent, off, forgetful } = byFault(failed);
   return [
-    silent && `${nameList(silent)} ${silent.length === 1 ? "does" : "do"} not answer`,
-    off && `JetStream is off on ${nameList(off)}, as with a full or failing disk`,
-    forgetful && `streams are missing on ${nameList(forgetful)}, as with a damaged meta snapshot`,
+    silent && `${nameList(silent)} ${silent.length === 1 ? "is" : "are"} unreachable`,
+    off && `JetStream is disabled on ${nameList(off)} (the disk may be full or failing)`,
+    forgetful && `streams are missing on ${nameList(forgetful)} (the meta snapshot may be corrupt)`,
   ]
     .filter((text) => text !== undefined)
     .join("; ");
@@ -123,27 +124,35 @@ function causeOf(failed: readonly ServerHealth[]): string {
 function startSteps(failed: readonly ServerHealth[]): readonly AdvisedStep[] {
   const { silent, off, forgetful } = byFault(failed);
   return [
-    off && `Free or repair the storage of ${nameList(off)}, and restart ${off.length === 1 ? "it" : "them"}.`,
-    silent && `Start ${nameList(silent)} again. With an intact disk, that is all.`,
+    off &&
+      `Free up or repair the storage on ${nameList(off)}, then restart ` +
+        `${off.length === 1 ? "the server" : "the servers"}.`,
+    silent &&
+      `Restart ${nameList(silent)}. If ${silent.length === 1 ? "its disk is" : "their disks are"} intact, no other ` +
+        "step is needed.",
     forgetful && `Stop ${nameList(forgetful)}.`,
   ].flatMap((text) => (text === undefined ? [] : [{ text }]));
 }
 
 function emptyStartStep(view: View, failed: readonly ServerHealth[], irreplaceable: readonly string[]): AdvisedStep {
   const isOne = failed.length === 1;
-  const start = "move its store directory aside, and start it under the same name.";
+  const start = "move the store directory aside and restart under the same name.";
   const order = isOne
     ? ""
     : view.rules.emptyReplicasOutvote
-      ? " Do that with one server at a time, and wait until its replicas have caught up: two empty servers outvote one with data."
-      : " The cluster elects its leaders only when all servers answer.";
+      ? " Restart one server at a time and wait for its replicas to catch up. " +
+        "Two empty servers can outvote a server with data."
+      : " Leaders are elected only after all servers are online.";
   if (irreplaceable.length > 0) {
-    const owner = isOne ? "its disk: it" : "their disks: they";
-    const warning = `Keep ${owner} may have the only good copy of ${shortNameList(irreplaceable, 3)}.`;
-    return { text: `${warning} Only if ${isOne ? "that" : "a server's"} disk is lost for good, ${start}${order}` };
+    const names = nameList(failed.map(({ name }) => name));
+    const streams = shortNameList(irreplaceable, 3);
+    const warning = `Do not wipe ${names}: ${isOne ? "it" : "they"} may have the only intact copy of ${streams}.`;
+    return {
+      text: `${warning} ` + `If ${isOne ? "the" : "a"} disk is permanently lost, ${start}${order}`,
+    };
   }
   if (failed.every(({ kind }) => kind === "alive")) return { text: `M${start.slice(1)}${order}` };
-  return { text: `If ${isOne ? "its" : "a server's"} disk is lost or it does not start, ${start}${order}` };
+  return { text: `If ${isOne ? "the" : "a"} disk is lost or the server fails to start, ${start}${order}` };
 }
 
 /** The second way: a removal. Only servers that do not answer can be removed. */
@@ -163,10 +172,12 @@ function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedSt
   const added = missing.length > 0 ? ` add ${newServers}${isOptional ? ` (or pass ${Flag.withoutSpare})` : ""},` : "";
   const stopped = `keep ${isOne ? "it" : "them"} stopped`;
   const { released, cluster } = recovery.words;
-  const actions = released.length > 0 ? ["accept the loss above"] : [];
+  const actions = released.length > 0 ? ["accept the data loss above"] : [];
   if (cluster !== undefined) actions.push(`restore the lost streams in cluster ${cluster}`);
   return {
-    text: `If ${nameList(gone)} will never return, ${stopped},${added} and ${actions.join(" and ") || "run"}`,
+    text:
+      `If ${nameList(gone)} ${isOne ? "is" : "are"} permanently lost, ${stopped},${added} and ` +
+      `${actions.join(" and ") || "run"}`,
     command: recoveryCommand("apply", recovery),
   };
 }
@@ -174,8 +185,8 @@ function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedSt
 function rebuildRegionStep(regions: readonly string[], servers: readonly string[]): AdvisedStep {
   return {
     text:
-      `If the machines of ${nameList(regions)} are lost for good, start ${nameList(servers)} on other machines, with empty ` +
-      "stores and the same server names, cluster name and tags. Then continue with the last step. " +
-      "This nats-server version cannot elect a meta leader without those names.",
+      `If the machines in ${nameList(regions)} are permanently lost, start ${nameList(servers)} on new machines. ` +
+      "Use empty stores and the same server names, cluster name and tags, then continue with the last step. " +
+      "This nats-server version requires the original names to elect a meta leader.",
   };
 }

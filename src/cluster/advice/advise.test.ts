@@ -47,8 +47,8 @@ describe("the next step", () => {
     const longGone = { silentMs: 3_600_000, offline: ["n3"] };
     for (const more of [{}, longGone, { ...longGone, servers: [...withoutN3.servers, "n4"] }]) {
       const advice = adviceFor({ ...withoutN3, ...more });
-      assert.match(textOf(advice), /move its store directory aside, and start it under the same name/);
-      assert.doesNotMatch(textOf(advice), /only good copy/);
+      assert.match(textOf(advice), /move the store directory aside and restart under the same name/);
+      assert.doesNotMatch(textOf(advice), /only intact copy/);
       assert.deepEqual([commandsOf(advice), advice.recovery], [[merge], null]);
       assert.match(advice.losses.join(), /APP\/AUDIT .* at least 20 messages/);
       assert.equal(otherCommand(advice), "relight cluster apply --gone n3 --allow-loss APP/AUDIT --yes");
@@ -77,7 +77,7 @@ describe("the next step", () => {
     };
     for (const [why, changes] of Object.entries(unsafe)) {
       const advice = adviceFor({ ...withoutN3, ...changes });
-      assert.match(textOf(advice), /Keep its disk: it may have the only good copy of APP\//, why);
+      assert.match(textOf(advice), /Do not wipe n3: it may have the only intact copy of APP\//, why);
       assert.deepEqual(commandsOf(advice), ["relight cluster status"], why);
     }
   });
@@ -87,7 +87,7 @@ describe("the next step", () => {
     const two = (version: string): Advice =>
       adviceFor({ ...withoutN3, servers: ["n1", "!n2", "!n3"], streams, version });
     assert.match(textOf(two("2.11.11")), /one server at a time/);
-    assert.match(textOf(two("2.12.8")), /only when all servers answer/);
+    assert.match(textOf(two("2.12.8")), /only after all servers are online/);
     assert.deepEqual([two("2.12.8").servers, two("2.12.8").otherwise], [["n2", "n3"], null]);
   });
 
@@ -101,9 +101,9 @@ describe("the next step", () => {
       backups: [backup("AUDIT", 480)],
     };
     const advice = adviceFor(waiting);
-    assert.deepEqual([advice.cause, advice.servers], ["n1 does not answer", ["n1"]]);
+    assert.deepEqual([advice.cause, advice.servers], ["n1 is unreachable", ["n1"]]);
     assert.doesNotMatch(textOf(advice), /n2/);
-    assert.match(advice.losses.join(), /^APP\/AUDIT may be only on n1 \(n2 no longer has the data\)\./);
+    assert.match(advice.losses.join(), /^APP\/AUDIT may be stored only on n1 \(no longer on n2\)\./);
   });
 
   it("CP-133: has a command whose plan is complete, for a server that has returned empty", () => {
@@ -165,7 +165,7 @@ describe("the next step", () => {
   it("has a cause without a full stop if a server has to be added", () => {
     const short = replicated("ORDERS", ["+n1", "+n2"], "n1", { wanted: 3 });
     const { cause } = adviceFor({ servers: ["n1", "n2"], streams: [short] });
-    assert.match(cause, /one more server.*[^.]$/);
+    assert.match(cause, /Add 1 server.*[^.]$/);
   });
 
   it("is to wait for a removed server that 2.15 keeps out", () => {
@@ -176,6 +176,6 @@ describe("the next step", () => {
       earlier: (probe) => ({ ...probe, meta: sketched }),
       ledger: rememberingServer("n3", 1_000, 60_000),
     });
-    assert.match(textOf(advice), /^Wait, at most until 2026-01-01 12:04:00 UTC/);
+    assert.match(textOf(advice), /^Wait until 2026-01-01 12:04:00 UTC/);
   });
 });

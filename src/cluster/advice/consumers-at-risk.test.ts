@@ -27,7 +27,7 @@ describe("the advice for a failed server with consumers", () => {
         backups: [backup("ORDERS", 500, { isListed: true, consumers })],
       }),
     );
-    assert.match(advice?.losses.join("\n") ?? "", /^Consumer APP\/ORDERS > single is only on n3\./);
+    assert.match(advice?.losses.join("\n") ?? "", /^Consumer APP\/ORDERS > single is stored only on n3\./);
     assert.match(stepsText(advice?.steps ?? [], []), /relight cluster apply --if-exists merge --yes$/);
   });
 });

@@ -32,7 +32,9 @@ export function consumerRiskTexts(consumers: readonly ConsumerAtRisk[]): readonl
   const labels = consumers.map(({ key, name }) => `${key} > ${name}`);
   const servers = [...new Set(consumers.flatMap((consumer) => consumer.servers))].sort();
   const subject = consumers.length === 1 ? `Consumer ${labels[0]} is` : `Consumers ${shortNameList(labels, 3)} are`;
-  return [`${subject} only on ${nameList(servers)}. A consumer that loses its position skips or repeats messages.`];
+  return [
+    `${subject} stored only on ${nameList(servers)}. A consumer that loses its position skips or redelivers messages.`,
+  ];
 }
 
 /** The positions that are lost already. Pure. */

@@ -1,4 +1,4 @@
-import { countText, nameList, readableTimes, shortNameList, timeText } from "../../text/text.ts";
+import { capitalized, countText, nameList, readableTimes, shortNameList, timeText } from "../../text/text.ts";
 import { heldAfter } from "../apply/recovery-losses.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
@@ -34,23 +34,23 @@ export function diskLossTexts(
 ): readonly string[] {
   const homesOf = (streams: readonly StreamHealth[]): readonly string[] =>
     servers.filter((name) => streams.some(({ group }) => group?.includes(name) ?? true));
-  const disksOf = (streams: readonly StreamHealth[]): string =>
-    homesOf(streams).length === 1 ? "that disk" : "those disks";
+  const ifDisksLost = (streams: readonly StreamHealth[]): string =>
+    homesOf(streams).length === 1 ? "If the disk is lost" : "If the disks are lost";
   const onlyThere = (streams: readonly StreamHealth[]): string => {
     const verb = streams.some(({ group }) => group === null) ? "may be" : streams.length === 1 ? "is" : "are";
     const former = [...new Set(streams.flatMap(({ movedFrom }) => movedFrom))];
-    const note =
-      former.length > 0 ? ` (${nameList(former)} no longer ${former.length === 1 ? "has" : "have"} the data)` : "";
-    return `${namesOf(streams)} ${verb} only on ${nameList(homesOf(streams))}${note}`;
+    const note = former.length > 0 ? ` (no longer on ${nameList(former)})` : "";
+    return `${namesOf(streams)} ${verb} stored only on ${nameList(homesOf(streams))}${note}`;
   };
   const stopped = shared.filter(({ kind }) => kind === "below-quorum");
-  const lack = view.request.backups.length === 0 ? "Relight has found no backups" : "in no backup";
+  const lack = view.request.backups.length === 0 ? "No backups were found" : "No matching backup was found";
   return [
-    ...(saved.length > 0 ? [`${onlyThere(saved)}. Without ${disksOf(saved)}, ${afterBackupText(view, saved)}.`] : []),
-    ...(unsaved.length > 0 ? [`${onlyThere(unsaved)}, and ${lack}.`] : []),
+    ...(saved.length > 0 ? [`${onlyThere(saved)}. ${ifDisksLost(saved)}, ${afterBackupText(view, saved)}.`] : []),
+    ...(unsaved.length > 0 ? [`${onlyThere(unsaved)}. ${lack}.`] : []),
     ...(stopped.length > 0
       ? [
-          `No quorum: ${namesOf(stopped)}. Without the disks of ${nameList(homesOf(stopped))}, the last messages before the failure may be lost.`,
+          `${namesOf(stopped)} lost quorum. The most recent messages may exist only on ` +
+            `${nameList(homesOf(stopped))}.`,
         ]
       : []),
   ];
@@ -58,9 +58,9 @@ export function diskLossTexts(
 
 /** The backup of an idle stream may be much older than the others, so its time is not theirs. */
 const backupText = (streams: number, oldest: string): string =>
-  streams === 1 ? `the backup of ${timeText(oldest)}` : `their last backups (the oldest of ${timeText(oldest)})`;
+  streams === 1 ? `the last backup (${timeText(oldest)})` : `the last backups (oldest: ${timeText(oldest)})`;
 
-/** "what came after the backup of 2027-01-01 10:00:00 UTC is lost: at least 20 messages" */
+/** "at least 20 messages newer than the last backup (2027-01-01 10:00:00 UTC) will be lost" */
 function afterBackupText(view: View, streams: readonly StreamHealth[]): string {
   const coverages = streams.map(({ account, name }) => coverageOf(view, account, name));
   const [oldest = ""] = coverages.flatMap(({ backup }) => backup?.takenAt ?? []).sort();
@@ -68,8 +68,8 @@ function afterBackupText(view: View, streams: readonly StreamHealth[]): string {
     (sum, { backup, baseline }) => sum + (baseline ? heldAfter(baseline, backup?.lastSeq ?? 0) : 0),
     0,
   );
-  const amount = lacking > 0 ? `: at least ${countText(lacking, "message")}` : "";
-  return `what came after ${backupText(streams.length, oldest)} is lost${amount}`;
+  const messages = lacking > 0 ? `at least ${countText(lacking, "message")}` : "any messages";
+  return `${messages} newer than ${backupText(streams.length, oldest)} will be lost`;
 }
 
 /** What the removal of `servers` gives up. Pure. */
@@ -97,8 +97,9 @@ export function noReplicaTexts(view: View, servers: readonly string[]): readonly
     coverageOf(view, account, name).isOwn ? "saved" : "unsaved",
   );
   const texts: string[] = [];
-  if (saved.length > 0) texts.push(`No replica of ${namesOf(saved)} is left, so ${afterBackupText(view, saved)}.`);
-  if (unsaved.length > 0) texts.push(`No replica of ${namesOf(unsaved)} is left, and Relight has found no backup.`);
+  if (saved.length > 0)
+    texts.push(`All replicas of ${namesOf(saved)} are lost. ${capitalized(afterBackupText(view, saved))}.`);
+  if (unsaved.length > 0) texts.push(`All replicas of ${namesOf(unsaved)} are lost, and no backup was found.`);
   return texts;
 }
 
@@ -124,10 +125,11 @@ export function shortfallTexts(
   const restored = namesOf(restores.map(({ target }) => ({ key: `${target.account}/${target.stream}` })));
   return [
     ...shown.map(({ text }) => `${readableTimes(text)}.`),
-    ...(rest.length > 0 ? [`Also: ${namesOf(rest)}.`] : []),
+    ...(rest.length > 0 ? [`Also affected: ${namesOf(rest)}.`] : []),
     ...(oldest
       ? [
-          `Backups bring ${restored} back. What came between ${backupText(restores.length, oldest)} and the loss stays lost.`,
+          `${restored} can be restored from backup. Messages published between the backup ` +
+            `(${restores.length === 1 ? "" : "oldest: "}${timeText(oldest)}) and the data loss are unrecoverable.`,
         ]
       : []),
   ];

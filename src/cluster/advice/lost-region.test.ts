@@ -77,8 +77,11 @@ describe("the advice for a lost region", () => {
         ledger: rememberingServer("w1", 90_000, 60_000, { cluster: "west" }),
       }),
     );
-    assert.match(advice?.losses[0] ?? "", /^No replica of APP\/AUDIT is left, so what came after the backup/);
-    assert.equal(advice?.losses[1], "No replica of APP/FRESH is left, and Relight has found no backup.");
+    assert.match(
+      advice?.losses[0] ?? "",
+      /^All replicas of APP\/AUDIT are lost\. Any messages newer than the last backup/,
+    );
+    assert.equal(advice?.losses[1], "All replicas of APP/FRESH are lost, and no backup was found.");
     const commands = advice?.steps.flatMap(({ command }) => (command ? commandText(command) : []));
     assert.deepEqual(commands, ["relight cluster apply --allow-loss APP/FRESH --cluster C --yes"]);
   });
@@ -86,7 +89,7 @@ describe("the advice for a lost region", () => {
   it("asks for the old server names if the version has no other way to a meta leader", () => {
     const situation = { ...westLost(null), servers: ["n1", "!w1"], version: "2.12.8" };
     const { otherwise } = advise(sketchRequest(situation)) ?? {};
-    assert.match(otherwise?.text ?? "", /start w1 on other machines/);
+    assert.match(otherwise?.text ?? "", /start w1 on new machines/);
     assert.equal(otherwise?.command, undefined);
   });
 

@@ -7,16 +7,16 @@ const streamsOf = (steps: readonly PlanStep[]): string => countText(steps.length
 /** What the steps of a kind do. Kinds that only prepare or complete others are left out. */
 const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string | null>> = {
   "back-up-first": (steps) => `back up ${streamsOf(steps)}`,
-  salvage: (steps) => `save what can be read of ${streamsOf(steps)}`,
-  "meta-rescue": () => "give the meta group a leader",
-  "scale-down": (steps) => `let the last replica of ${streamsOf(steps)} lead`,
-  "step-down": (steps) => `have a leader elected for ${streamsOf(steps)}`,
+  salvage: (steps) => `salvage the readable messages of ${streamsOf(steps)}`,
+  "meta-rescue": () => "force a meta leader election",
+  "scale-down": (steps) => `scale ${streamsOf(steps)} down to the surviving replica`,
+  "step-down": (steps) => `trigger a leader election for ${streamsOf(steps)}`,
   "peer-remove": (steps) => {
     const servers = steps.flatMap(({ target }) => (target.stream === null && target.server ? [target.server] : []));
     return servers.length > 0 ? `remove ${shortNameList(servers)}` : `replace a replica of ${streamsOf(steps)}`;
   },
   move: (steps) => `move ${streamsOf(steps)}`,
-  evacuate: (steps) => `empty ${shortNameList(steps.map(({ target }) => target.server ?? "a server"))}`,
+  evacuate: (steps) => `drain ${shortNameList(steps.map(({ target }) => target.server ?? "a server"))}`,
   "cancel-move": (steps) => `cancel the move of ${streamsOf(steps)}`,
   "delete-stub": (steps) => {
     const discarded = steps.filter(isDiscard);
@@ -26,7 +26,7 @@ const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string |
   restore: (steps) => {
     const merged = steps.filter((step) => step.arguments.newer !== null).length;
     const kept = merged === steps.length ? "" : ` in ${countText(merged, "stream")}`;
-    return `restore ${streamsOf(steps)} from backups${merged > 0 ? ` (newer messages${kept} stay)` : ""}`;
+    return `restore ${streamsOf(steps)} from backup${merged > 0 ? ` (keeping newer messages${kept})` : ""}`;
   },
 };
 
@@ -35,6 +35,6 @@ export function workText({ steps, complete }: ClusterPlan): string {
   const own = steps.filter(({ by, blockers }) => by === "relight" && blockers.length === 0);
   const kinds = [...new Set(own.map(({ kind }) => kind))];
   const texts = kinds.flatMap((kind) => actions[kind]?.(own.filter((step) => step.kind === kind)) ?? []);
-  const what = texts.length > 0 ? nameList(texts) : "give streams their replicas back";
-  return `${what}${complete ? "" : ", and leave the rest to a person"}`;
+  const what = texts.length > 0 ? nameList(texts) : "recreate the missing replicas";
+  return `${what}${complete ? "" : ", leaving the remaining steps to you"}`;
 }

@@ -32,7 +32,7 @@ describe("clusterStatus", () => {
   it("is green if all is well", () => {
     const status = clusterStatus(sketchClusterState(healthy));
     assert.equal(status.light, "green");
-    assert.equal(status.meta.reason, "n1 leads; 3 of 3 members answer, 2 are needed");
+    assert.equal(status.meta.reason, "leader n1, 3 of 3 members online (quorum: 2)");
     assert.equal(status.meta.slack, 1);
     assert.deepEqual(status.notSeen, []);
     assert.ok(isPlainlyHealthy(healthy));
@@ -110,9 +110,9 @@ describe("clusterStatus", () => {
         ["SHORT", "yellow"],
       ],
     );
-    assert.equal(status.servers[2]?.reason, "does not answer; the cluster calls it offline");
+    assert.equal(status.servers[2]?.reason, "unreachable; marked offline");
     assert.equal(status.meta.light, "yellow");
-    assert.match(status.meta.reason, /n3 is down; one more loss stops it$/);
+    assert.match(status.meta.reason, /n3 is down; no fault tolerance left$/);
   });
 
   it("reports a removed server that is back, even if it says that it is healthy; so does the doctor", () => {
@@ -131,10 +131,10 @@ describe("clusterStatus", () => {
         .filter(({ id }) => id === "D6" || id === "D14")
         .filter(({ evidence }) => evidence.some((line) => /^n3\b/.test(line)));
       const ids = about.map(({ id }) => id);
-      return [n3?.light, n3?.reason.replace(/[:;].*/, ""), status.returned, ids];
+      return [n3?.light, n3?.reason.replace(/[:;,].*/, ""), status.returned, ids];
     };
-    assert.deepEqual(told(without, removed), ["red", "was removed on 2025-12-31 00", ["n3"], ["D14"]]);
-    assert.deepEqual(told(without), ["red", "runs JetStream but is not a member of the meta group", ["n3"], ["D6"]]);
+    assert.deepEqual(told(without, removed), ["red", "was removed at 2025-12-31 00", ["n3"], ["D14"]]);
+    assert.deepEqual(told(without), ["red", "runs JetStream outside the meta group", ["n3"], ["D6"]]);
     assert.deepEqual(told(healthy, removed), ["green", "healthy", [], ["D14"]]);
     assert.deepEqual(told(healthy, ledger), ["green", "healthy", [], []]);
     // Without a leader nobody says who is a member.
@@ -147,7 +147,7 @@ describe("clusterStatus", () => {
     const [status] = clusterStatus(sketchClusterState(sketchProbe(three, [stream]))).streams;
     assert.equal(status?.light, "red");
     assert.deepEqual(status?.leaderlessConsumers, ["billing"]);
-    assert.match(status?.reason ?? "", /1 of its consumers has no leader$/);
+    assert.match(status?.reason ?? "", /1 consumer without a leader$/);
   });
 
   it("does not call something a fault because it may not see it, but says so", () => {
@@ -166,16 +166,16 @@ describe("clusterStatus", () => {
     const status = clusterStatus(
       sketchClusterState({ ...sketchProbe(["n1"], [alone]), meta: { unseen: "not-told" } }, null),
     );
-    assert.deepEqual([status.light, status.meta.reason], ["green", "none, this is a standalone server"]);
+    assert.deepEqual([status.light, status.meta.reason], ["green", "none (standalone server)"]);
   });
 
   it("says that the list of streams waits for the meta group's leader", () => {
     assert.ok(isKnown(healthy.meta));
-    const meta = { ...healthy.meta, leader: null, whyNoLeader: "no server that answers knows a leader" };
+    const meta = { ...healthy.meta, leader: null, whyNoLeader: "no reachable server reports a leader" };
     const accounts = [{ name: "APP", inventory: { unseen: "no-answer" } as const, streams: [good] }];
     const status = clusterStatus(sketchClusterState({ ...healthy, meta, accounts }));
     assert.equal(status.meta.light, "red");
-    assert.match(status.notSeen[0]?.what ?? "", /^the list of streams of account APP/);
-    assert.match(status.notSeen[0]?.hint ?? "", /for the meta group to elect a leader$/);
+    assert.match(status.notSeen[0]?.what ?? "", /^the stream list of account APP/);
+    assert.match(status.notSeen[0]?.hint ?? "", /to elect a meta leader$/);
   });
 });

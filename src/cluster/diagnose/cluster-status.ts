@@ -1,6 +1,6 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import { finishHint, unfinishedText } from "../../jetstream/unfinished-restore.ts";
-import { shortTextList } from "../../text/text.ts";
+import { countText, shortTextList } from "../../text/text.ts";
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
 import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } from "../state/cluster-state.ts";
 import { deletedStreams } from "../state/deleted-streams.ts";
@@ -125,7 +125,7 @@ function asMirror(status: StreamStatus, mirrors: readonly DifferingMirror[]): St
   const found = mirrors.find(({ account, stream }) => account === status.account && stream === status.stream);
   if (!found) return status;
   const hint = remakeMirrorCommand(status.stream);
-  return { ...status, light: "red", reason: `this mirror differs: ${found.text}; ${status.reason}`, hint };
+  return { ...status, light: "red", reason: `the mirror has diverged: ${found.text}; ${status.reason}`, hint };
 }
 
 /** The replicas of a stream may be well although a restore has left it useless. A restore that is alive is no fault. */
@@ -150,9 +150,7 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
   const differences = stream ? replicaDifferences(streamIn(earlier, verdict.account, verdict.stream), stream) : [];
   // A working stream is still red if its consumers deliver nothing, or its replicas differ.
   const faults = [
-    ...(leaderless.length > 0
-      ? [`${leaderless.length} of its consumers ${leaderless.length === 1 ? "has" : "have"} no leader`]
-      : []),
+    ...(leaderless.length > 0 ? [`${countText(leaderless.length, "consumer")} without a leader`] : []),
     ...differences.map((one) => `${one.replica.server} ${differenceText(one)}`),
   ];
   const worse = faults.length > 0 && (light === "green" || light === "yellow");
@@ -190,7 +188,7 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
     ({ kind, account, stream, text, certain }): StreamVerdict[] => {
       const key = streamKey(account, stream);
       if (kind !== "vanished" || deleted.has(key) || listed.has(key)) return [];
-      const reason = `${text}. If that is right: ${shellCommand`relight cluster plan --accept ${key}`}`;
+      const reason = `${text}. If this was intentional, run: ${shellCommand`relight cluster plan --accept ${key}`}`;
       return [
         { account, stream, state: "gone", reason, down: [], behind: [], settled: earlier === null ? null : certain },
       ];
@@ -202,7 +200,9 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
   const unlisted = ledger.streams
     .filter(({ account, goneOnRequestAt }) => goneOnRequestAt == null && !complete.has(account))
     .map(({ account, name: stream, seenAt }): StreamVerdict => {
-      const reason = `it was there on ${seenAt}, but no server has it now; a credential of ${account} tells whether it is gone`;
+      const reason =
+        `not found on any server (last seen at ${seenAt}); pass credentials for account ${account} to check ` +
+        "whether the stream still exists";
       return { account, stream, state: "unknown", reason, down: [], behind: [], settled: null };
     });
   return [...gone, ...unlisted];

@@ -41,8 +41,8 @@ function diagnoseMembership({ meta, servers, sight }: Probe): MetaVerdict {
     const [only] = servers;
     const none = { leader: null, down: [] };
     return sight.standalone || (only?.answers === true && servers.length === 1)
-      ? { light: "green", state: "healthy", reason: "none, this is a standalone server", ...none, slack: 0 }
-      : { light: "unknown", state: "unknown", reason: meta.detail ?? "not seen", ...none, slack: null };
+      ? { light: "green", state: "healthy", reason: "none (standalone server)", ...none, slack: 0 }
+      : { light: "unknown", state: "unknown", reason: meta.detail ?? "unknown", ...none, slack: null };
   }
   const answering = new Set(servers.filter(({ answers }) => answers === true).map(({ name }) => name));
   const members = isKnown(meta.peers) ? meta.peers : undefined;
@@ -51,25 +51,25 @@ function diagnoseMembership({ meta, servers, sight }: Probe): MetaVerdict {
     .map(({ name, peer }) => name ?? `an unknown server (${peer})`);
   const up = members && down ? members.length - down.length : Math.min(meta.claims.length, meta.size);
   const slack = slackOf(meta.size, up);
-  const counts = `${up} of ${meta.size} members ${up === 1 ? "answers" : "answer"}, ${meta.quorumNeeded} are needed`;
+  const counts = `${up} of ${meta.size} members online (quorum: ${meta.quorumNeeded})`;
   const base = { leader: meta.leader, down: down ?? [], slack };
   if (meta.leader === null) {
     return { ...base, light: "red", state: "no-leader", reason: `no leader: ${meta.whyNoLeader}; ${counts}` };
   }
   if (up < meta.quorumNeeded) {
-    const reason = `no quorum: ${meta.leader} claims to lead; ${counts}`;
+    const reason = `no quorum, although ${meta.leader} claims leadership; ${counts}`;
     return { ...base, light: "red", state: "no-quorum", reason };
   }
   const rivals = claimants(meta).filter((name) => name !== meta.leader);
   const unnamed = meta.size - up - base.down.length;
   const faults = [
-    ...(rivals.length > 0 ? [`${nameList(rivals)} also ${rivals.length === 1 ? "claims" : "claim"} to lead it`] : []),
-    ...(meta.rescue ? ["a rescue has lowered its quorum"] : []),
+    ...(rivals.length > 0 ? [`${nameList(rivals)} also ${rivals.length === 1 ? "claims" : "claim"} leadership`] : []),
+    ...(meta.rescue ? ["quorum lowered by a meta rescue"] : []),
     ...(base.down.length > 0 ? [`${nameList(base.down)} ${base.down.length === 1 ? "is" : "are"} down`] : []),
     ...(unnamed > 0 ? [`no response from ${countText(unnamed, "unidentified member")}`] : []),
-    ...(slack === 0 && meta.size > 1 ? ["one more loss stops it"] : []),
+    ...(slack === 0 && meta.size > 1 ? ["no fault tolerance left"] : []),
   ];
-  const reason = `${meta.leader} leads; ${[counts, ...faults].join("; ")}`;
+  const reason = `leader ${meta.leader}, ${[counts, ...faults].join("; ")}`;
   return faults.length > 0
     ? { ...base, light: "yellow", state: "short", reason }
     : { ...base, light: "green", state: "healthy", reason };

@@ -46,19 +46,19 @@ export function diagnoseServer(server: ObservedServer, probe: Probe, ledger?: Le
   const verdict = (condition: ServerCondition, reason: string): ServerVerdict => {
     return { server: server.name, light: lights[condition], condition, reason };
   };
-  if (isUnknown(server.answers)) return verdict("unknown", "not known: only the system account may ask servers");
+  if (isUnknown(server.answers)) return verdict("unknown", "unknown (requires system account credentials)");
   const member = isKnown(meta) && isKnown(meta.peers) ? meta.peers.find(({ name }) => name === server.name) : undefined;
   if (!server.answers) {
-    const since = server.lastSeen === null ? "" : `; it last answered at ${server.lastSeen.slice(11, 19)} UTC`;
-    if (member && isUnknown(member.standing)) return verdict("silent", `does not answer${since}`);
+    const since = server.lastSeen === null ? "" : ` since ${server.lastSeen.slice(11, 19)} UTC`;
+    if (member && isUnknown(member.standing)) return verdict("silent", `unreachable${since}`);
     if (member && isKnown(member.standing)) {
       const { offline, activeMs } = member.standing;
-      const heard = activeMs === null ? "" : `, last heard ${Math.round(activeMs / 1000)} s ago`;
-      const given = offline ? "the cluster calls it offline" : `the cluster does not call it offline yet${heard}`;
-      return verdict(offline ? "offline" : "silent", `does not answer${since}; ${given}`);
+      const heard = activeMs === null ? "" : ` (last contact ${Math.round(activeMs / 1000)} s ago)`;
+      const given = offline ? "marked offline" : `not yet marked offline${heard}`;
+      return verdict(offline ? "offline" : "silent", `unreachable${since}; ${given}`);
     }
-    const stranger = isKnown(meta) && isKnown(meta.peers) ? "; it is not a member of the meta group" : "";
-    return verdict("silent", `does not answer${since}${stranger}`);
+    const stranger = isKnown(meta) && isKnown(meta.peers) ? "; not a member of the meta group" : "";
+    return verdict("silent", `unreachable${since}${stranger}`);
   }
   const back = removedAndBack(server, probe, ledger);
   if (back !== null && back.kind !== "member-again") return verdict("returned", back.text);
@@ -67,13 +67,15 @@ export function diagnoseServer(server: ObservedServer, probe: Probe, ledger?: Le
     // Many clusters have servers without JetStream. But if this one is a member, its JetStream was switched off.
     const spoken = member !== undefined || servers.length === 1;
     return spoken
-      ? verdict("jetstream-off", "its JetStream is off: no storage left, a failed write, or removed from the cluster")
-      : verdict("no-jetstream", "answers; it runs without JetStream");
+      ? verdict(
+          "jetstream-off",
+          "JetStream is disabled (storage full, write error, or server removed from the cluster)",
+        )
+      : verdict("no-jetstream", "online, JetStream not configured");
   }
-  if (isUnknown(health))
-    return verdict("unknown", `answers; its health is not known: ${health.detail ?? health.unseen}`);
+  if (isUnknown(health)) return verdict("unknown", `online, health unknown: ${health.detail ?? health.unseen}`);
   if (!health.ok) return verdict("unhealthy", health.errors.slice(0, 3).join("; "));
-  const leads = isKnown(meta) && meta.leader === server.name ? ", leads the meta group" : "";
+  const leads = isKnown(meta) && meta.leader === server.name ? ", meta leader" : "";
   return verdict("healthy", `healthy${leads}`);
 }
 
@@ -93,7 +95,8 @@ interface RemovedAndBack {
 
 /** What a person should do with a removed server that is back. */
 export const removedHint =
-  "Stop it, move its store directory aside, and start it again: a removed server may return only with an empty store.";
+  "Stop the removed server, move its store directory aside, then start it again. " +
+  "A removed server may only rejoin with an empty store.";
 
 /**
  * Whether a server was removed and is back under its old name. It may still say that it is healthy: 2.15 keeps it out
@@ -107,19 +110,22 @@ export function removedAndBack(server: ObservedServer, { meta }: Probe, ledger?:
   if (removedAt === null) {
     if (member || !isKnown(server.jetstream) || !server.jetstream.enabled) return null;
     const text =
-      "runs JetStream but is not a member of the meta group: it has just started, or it was removed and is back; its data does not count";
+      "runs JetStream outside the meta group, so its data is ignored (it has just started, or restarted after " +
+      "removal)";
     return { kind: "stranger", removedAt, text };
   }
   const off = isKnown(server.jetstream) && !server.jetstream.enabled;
-  const since = `was removed on ${timeText(removedAt)}`;
+  const since = `was removed at ${timeText(removedAt)}`;
   if (member && off) {
-    const text = `${since} and is back under its old name with its JetStream off: it counts for the quorum but holds nothing`;
+    const text =
+      `${since} and rejoined under the same name with JetStream disabled, so it counts toward quorum but stores no ` +
+      "data";
     return { kind: "removed", removedAt, text };
   }
   if (member) {
-    const text = `${since} and is a member again under its old name, without its old data`;
+    const text = `${since} and rejoined under the same name without its previous data`;
     return { kind: "member-again", removedAt, text };
   }
-  const text = `${since} and is back under its old name: it is not a member, and its data does not count`;
+  const text = `${since} and is running again outside the meta group, so its data is ignored`;
   return { kind: "removed", removedAt, text };
 }

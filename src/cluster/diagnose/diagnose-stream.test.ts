@@ -49,32 +49,32 @@ const cases: readonly Case[] = [
     title: "R1 up",
     stream: sketchStream("S", { peers: ["+n2"], leader: "n2" }),
     state: "healthy",
-    reason: /^one replica, on n2$/,
+    reason: /^1 replica on n2$/,
   },
   {
     title: "one is behind",
     stream: sketchStream("S", { peers: ["+n1", "~n2", "+n3"], leader: "n1" }),
     state: "short",
-    reason: /^n2 is behind$/,
+    reason: /^n2 is lagging$/,
   },
   {
     title: "one is down, and its leader does not know it yet",
     servers: oneDown,
     stream: sketchStream("S", whole),
     state: "short",
-    reason: /^n3 is down, one more loss stops it$/,
+    reason: /^n3 is down \(no fault tolerance left\)$/,
   },
   {
     title: "one was removed and not replaced",
     stream: sketchStream("S", { peers: ["+n1", "+n2"], leader: "n1", replicas: 3 }),
     state: "short",
-    reason: /^it has 2 of 3 replicas$/,
+    reason: /^only 2 of 3 replicas assigned$/,
   },
   {
     title: "a move of a server before 2.15",
     stream: sketchStream("S", { peers: ["+n1", "+n2"], leader: "n1", replicas: 1 }),
     state: "short",
-    reason: /^being moved: 2 replicas for 1$/,
+    reason: /^move in progress \(2 replicas, 1 configured\)$/,
   },
   {
     title: "a move of 2.15",
@@ -82,81 +82,81 @@ const cases: readonly Case[] = [
       desired: { peers: ["n4"], type: "catchup", description: "waiting for peer to catch up before adding it" },
     }),
     state: "short",
-    reason: /^being changed: waiting for peer to catch up/,
+    reason: /^peer change in progress: waiting for peer to catch up/,
   },
   {
     title: "the leader is alone and does not know it yet",
     servers: twoDown,
     stream: sketchStream("S", whole),
     state: "no-quorum",
-    reason: /^1 of 3 replicas is up, 2 are needed; down: n2 and n3$/,
+    reason: /^1 of 3 replicas online \(quorum: 2\); down: n2 and n3$/,
   },
   {
     title: "a follower answers for a group without a leader",
     servers: twoDown,
     stream: sketchStream("S", { peers: ["+n1", "-n2", "-n3"] }),
     state: "no-quorum",
-    reason: /^1 of 3 replicas is up/,
+    reason: /^1 of 3 replicas online/,
   },
   {
     title: "R2 that lost one",
     servers: oneDown,
     stream: sketchStream("S", { peers: ["+n1", "-n3"] }),
     state: "no-quorum",
-    reason: /^1 of 2 replicas is up, 2 are needed; down: n3$/,
+    reason: /^1 of 2 replicas online \(quorum: 2\); down: n3$/,
   },
   {
     title: "all are up and nobody leads",
     stream: sketchStream("S", { peers: ["+n1", "+n2", "+n3"] }),
     state: "no-leader",
-    reason: /^3 of 3 replicas are up, but none of them leads$/,
+    reason: /^3 of 3 replicas online, but no leader is elected$/,
   },
   {
     title: "no answer, and the servers tell of their replicas",
     servers: twoDown,
     stream: sketchStream("S", {}, { ...dead, config: settings, replicas: [replica("n1")] }),
     state: "no-quorum",
-    reason: /^1 of 3 replicas is up/,
+    reason: /^1 of 3 replicas online/,
   },
   {
     title: "R1 on a dead server",
     servers: oneDown,
     stream: sketchStream("S", {}, { ...dead, replicas: [] }),
     state: "gone",
-    reason: /^it was on n3, which does not answer; no other server holds any of it$/,
+    reason: /^stored only on unreachable server n3$/,
   },
   {
     title: "R1 on one of two dead servers",
     servers: twoDown,
     stream: sketchStream("S", {}, { ...dead, replicas: [] }),
     state: "gone",
-    reason: /^it was on one of n2 and n3, which do not answer;/,
+    reason: /^stored only on an unreachable server \(n2 or n3\)/,
   },
   {
     title: "the cluster says offline, without a system credential",
     stream: sketchStream("S", {}, { ...dead, answer: { kind: "offline", detail: "stream is offline" } }),
     sight: blind,
     state: "gone",
-    reason: /holds it is offline$/,
+    reason: /are on offline servers$/,
   },
   {
     title: "no answer, without a system credential",
     stream: sketchStream("S", {}, dead),
     sight: blind,
     state: "unknown",
-    reason: /^it does not answer; a system-account credential would show/,
+    reason: /^the stream did not respond; pass system account credentials/,
   },
   {
     title: "two leaders",
     stream: sketchStream("S", whole, { claimants: ["n1", "n3"] }),
     state: "unknown",
-    reason: /^n1 and n3 each claim to lead it/,
+    reason: /^n1 and n3 each claim leadership/,
   },
   {
     title: "all servers answer and none holds it",
     stream: sketchStream("S", {}, { ...dead, replicas: [] }),
     state: "unknown",
-    reason: /none of them holds it/,
+    reason: /not found on any server/,
   },
 ];
 
@@ -220,6 +220,6 @@ describe("diagnoseStreams", () => {
     });
     const [stream = assert.fail()] = probe.accounts[0]?.streams ?? [];
     const { state, reason } = diagnoseStream(stream, { ...probe, servers });
-    assert.deepEqual([state, reason], ["unknown", "it does not answer, and n1 did not list its streams"]);
+    assert.deepEqual([state, reason], ["unknown", "no response from the stream, and no stream list from n1"]);
   });
 });

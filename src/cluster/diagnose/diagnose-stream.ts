@@ -58,7 +58,7 @@ export function diagnoseStream(stream: ObservedStream, probe: Probe): Verdict {
     return { account: stream.account, stream: stream.name, state, reason, down, behind };
   };
   if (stream.claimants.length > 1) {
-    return verdict("unknown", `${nameList(stream.claimants)} each claim to lead it: the network may be split`);
+    return verdict("unknown", `${nameList(stream.claimants)} each claim leadership (possible network partition)`);
   }
   const wanted = isKnown(stream.config) ? stream.config.replicas : undefined;
   const peers = isKnown(stream.peers) ? stream.peers.length : undefined;
@@ -76,18 +76,18 @@ export function diagnoseStream(stream: ObservedStream, probe: Probe): Verdict {
     wanted: wanted ?? null,
   });
   const quorum = quorumOf(size ?? 0);
-  const have = `${count} of ${size} replicas ${count === 1 ? "is" : "are"} up`;
+  const have = `${count} of ${size} replicas online`;
   const silent = down.length > 0 ? `; down: ${nameList(down)}` : "";
   switch (condition) {
     case "lost":
     case "unplaced":
       return verdict(...describeUnheld(stream, probe));
     case "below-quorum": {
-      const empty = count < quorum ? "" : `, but ${count - voters} of them came back empty`;
-      return verdict("no-quorum", `${have}${empty}, ${quorum} are needed${silent}`);
+      const empty = count < quorum ? "" : `, but ${count - voters} restarted empty`;
+      return verdict("no-quorum", `${have}${empty} (quorum: ${quorum})${silent}`);
     }
     case "leaderless":
-      return verdict("no-leader", `${have}, but none of them leads${silent}`);
+      return verdict("no-leader", `${have}, but no leader is elected${silent}`);
     default:
       return verdict(...describeLed(stream, { down, behind, wanted, peers }));
   }
@@ -104,22 +104,22 @@ interface Led {
 function describeLed(stream: ObservedStream, { down, behind, wanted, peers }: Led): readonly [StreamState, string] {
   const faults: string[] = [];
   if (down.length > 0) {
-    const last = peers !== undefined && slackOf(peers, peers - down.length) === 0 ? ", one more loss stops it" : "";
+    const last = peers !== undefined && slackOf(peers, peers - down.length) === 0 ? " (no fault tolerance left)" : "";
     faults.push(`${nameList(down)} ${down.length === 1 ? "is" : "are"} down${last}`);
   }
-  if (behind.length > 0) faults.push(`${nameList(behind)} ${behind.length === 1 ? "is" : "are"} behind`);
+  if (behind.length > 0) faults.push(`${nameList(behind)} ${behind.length === 1 ? "is" : "are"} lagging`);
   if (wanted !== undefined && peers !== undefined && peers < wanted) {
-    faults.push(`it has ${peers} of ${wanted} replicas`);
+    faults.push(`only ${peers} of ${wanted} replicas assigned`);
   }
   const { desired } = stream;
-  if (desired) faults.push(`being changed: ${desired.description || desired.type}`);
+  if (desired) faults.push(`peer change in progress: ${desired.description || desired.type}`);
   else if (wanted !== undefined && peers !== undefined && peers > wanted) {
-    faults.push(`being moved: ${peers} replicas for ${wanted}`);
+    faults.push(`move in progress (${peers} replicas, ${wanted} configured)`);
   }
   if (faults.length > 0) return ["short", faults.join("; ")];
-  if (isUnknown(stream.config)) return ["unknown", "it has a leader, but its wanted number of replicas is not known"];
-  if (stream.config.replicas === 1) return ["healthy", `one replica, on ${knownOr(stream.leader, "?")}`];
-  if (isUnknown(stream.peers)) return ["unknown", "it has a leader, but its replicas are not known"];
+  if (isUnknown(stream.config)) return ["unknown", "leader elected, but the configured replica count is unknown"];
+  if (stream.config.replicas === 1) return ["healthy", `1 replica on ${knownOr(stream.leader, "?")}`];
+  if (isUnknown(stream.peers)) return ["unknown", "leader elected, but the replica state is unknown"];
   return ["healthy", `${stream.config.replicas} replicas, all current`];
 }
 
@@ -127,31 +127,34 @@ function describeLed(stream: ObservedStream, { down, behind, wanted, peers }: Le
 function describeUnheld(stream: ObservedStream, { sight, servers }: Probe): readonly [StreamState, string] {
   const { answer, replicas } = stream;
   if (answer.kind === "offline") {
-    return ["gone", "every server that holds it is offline"];
+    return ["gone", "all replicas are on offline servers"];
   }
   const mute = servers.filter(({ answers, jetstream }) => {
     return answers === true && isKnown(jetstream) && jetstream.enabled && isUnknown(jetstream.streams);
   });
   if (mute.length > 0) {
-    return ["unknown", `it does not answer, and ${nameList(mute.map(({ name }) => name))} did not list its streams`];
+    return [
+      "unknown",
+      `no response from the stream, and no stream list from ${nameList(mute.map(({ name }) => name))}`,
+    ];
   }
   if (isKnown(replicas) && replicas.length === 0) {
     const silent = servers.filter(({ answers }) => answers === false).map(({ name }) => name);
     if (silent.length > 0 && isKnown(sight.system)) {
-      const where = silent.length === 1 ? silent[0] : `one of ${nameList(silent)}`;
-      const quiet = silent.length === 1 ? "does not answer" : "do not answer";
-      return ["gone", `it was on ${where}, which ${quiet}; no other server holds any of it`];
+      const where =
+        silent.length === 1 ? `unreachable server ${silent[0]}` : `an unreachable server (${silent.join(" or ")})`;
+      return ["gone", `stored only on ${where}`];
     }
-    return ["unknown", "every server answers and none of them holds it, but its account still lists it"];
+    return ["unknown", "listed in its account but not found on any server, although all servers responded"];
   }
   const why = {
-    answered: "it answers, but does not say which server holds it",
-    timeout: "it does not answer",
+    answered: "the stream responded but did not report its server",
+    timeout: "the stream did not respond",
     refused: answer.kind === "refused" ? answer.detail : "",
-    "not-found": "its account does not list it",
-    "not-asked": "its account was not asked",
+    "not-found": "the stream is not listed in its account",
+    "not-asked": "the stream's account was not queried",
   }[answer.kind];
-  const blind = isUnknown(sight.system) ? "; a system-account credential would show which server it is on" : "";
+  const blind = isUnknown(sight.system) ? "; pass system account credentials to locate the stream" : "";
   return ["unknown", `${why}${blind}`];
 }
 

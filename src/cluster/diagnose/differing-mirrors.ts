@@ -1,4 +1,5 @@
 import { shellCommand } from "../../hints/shell-command.ts";
+import { countText } from "../../text/text.ts";
 import { allStreams, type ClusterState, type ObservedStream, type Probe, streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 
@@ -6,7 +7,7 @@ import { isKnown, knownOr } from "../state/known.ts";
 export interface DifferingMirror {
   readonly account: string;
   readonly stream: string;
-  /** "it ends at 30, but its origin ORDERS at 20, ...". */
+  /** "the mirror is at sequence 30, ahead of origin stream ORDERS at 20, ...". */
   readonly text: string;
 }
 
@@ -26,8 +27,8 @@ export function mirrorPairs(probe: Probe): readonly MirrorPair[] {
 }
 
 export const aheadText = (origin: string, lasts: { readonly mirror: number; readonly origin: number }): string =>
-  `it ends at ${lasts.mirror}, but its origin ${origin} at ${lasts.origin}, so it will miss the next ` +
-  `${lasts.mirror - lasts.origin} messages`;
+  `the mirror is at sequence ${lasts.mirror}, ahead of origin stream ${origin} at ${lasts.origin}, and will miss ` +
+  `the next ${countText(lasts.mirror - lasts.origin, "message")}`;
 
 /** A probe takes less than this, also by the clocks of the servers. */
 const probeMs = 60_000;

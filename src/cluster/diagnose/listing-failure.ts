@@ -4,7 +4,7 @@ import { isKnown, isUnknown, type Unknown } from "../state/known.ts";
 
 /** Requests for the list of streams that timed out or got an error. */
 export interface ListingFailure {
-  /** A clause: "cannot list the streams of account APP (…)". */
+  /** A clause: "failed to list the streams of account APP (…)". */
   readonly text: string;
   /** No account could list its streams in either probe. This rules out a short election and one broken connection. */
   readonly isOutage: boolean;
@@ -21,7 +21,7 @@ export function findListingFailure({ earlier, later }: ClusterState): ListingFai
   const accounts = `${failures.length === 1 ? "account" : "accounts"} ${shortNameList(failures.map(({ name }) => name))}`;
   const cause = first.inventory.detail === undefined ? "" : `: ${first.inventory.detail}`;
   return {
-    text: `cannot list the streams of ${accounts}${cause}`,
+    text: `failed to list the streams of ${accounts}${cause}`,
     isOutage: earlier !== null && hasEveryListingFailed(earlier) && hasEveryListingFailed(later),
   };
 }

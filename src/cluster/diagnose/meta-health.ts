@@ -48,21 +48,22 @@ export function metaHealth(clusterState: ClusterState, servers: ReadonlyMap<stri
     // A healthy group also has a pending request now and then. Only if both probes show one, a change is under way.
     changing: [earlier, later].every((meta) => meta !== null && knownOr(meta.pending, 0) > 0),
   });
-  if (later === null || earlier === null) return judged("unknown", "the meta group was not seen in both probes");
+  if (later === null || earlier === null)
+    return judged("unknown", "the meta group state was missing from one of the two probes");
   for (const [meta, probe] of [
     [earlier, clusterState.earlier],
     [later, clusterState.later],
   ] as const) {
     const rivals = claimants(meta);
     if (rivals.length > 1) {
-      return judged("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${probe?.takenAt})`);
+      return judged("two-leaders", `${rivals.join(" and ")} each claimed to be the meta leader at ${probe?.takenAt}`);
     }
   }
   if (sizesDiffer(later, clusterState.later)) {
-    return judged("two-leaders", "the servers do not agree on the size of the meta group: there may be two groups");
+    return judged("two-leaders", "servers report different meta group sizes (possible split brain)");
   }
   if (later.leader === null && earlier.leader === null) {
-    return judged("down", later.whyNoLeader ?? "no server leads the meta group");
+    return judged("down", later.whyNoLeader ?? "there is no meta leader");
   }
   if (later.leader !== earlier.leader) {
     return judged("electing", `the meta leader changed from ${earlier.leader ?? "none"} to ${later.leader ?? "none"}`);
@@ -74,7 +75,7 @@ export function metaHealth(clusterState: ClusterState, servers: ReadonlyMap<stri
   if (others.length > 0) {
     return judged(
       "two-leaders",
-      `${later.leader} leads the meta group, but other servers name ${others.join(", ")} as its leader`,
+      `${later.leader} is the meta leader, but other servers report ${others.join(", ")} as the leader`,
     );
   }
   return judged("led", "");
@@ -109,7 +110,9 @@ export function holdReasons(
   if (meta.kind === "two-leaders") reasons.push(meta.why);
   for (const { name, kind } of servers.values()) {
     if (kind === "contradicted") {
-      reasons.push(`${name} does not answer Relight, but the meta leader hears it: the network may be cut`);
+      reasons.push(
+        `${name} is unreachable from Relight but still in contact with the meta leader (possible network partition)`,
+      );
     }
   }
   reasons.push(...(clusterState.earlier === null ? [] : rivalLeaders(clusterState.earlier, clusterState.later)));
@@ -139,5 +142,5 @@ function rivalLeaders(earlier: Probe, later: Probe): readonly string[] {
   for (const [key, servers] of claimed(later, true)) if (before.has(key) && !sure.has(key)) sure.set(key, servers);
   return [...sure.entries()]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([key, servers]) => `more than one server may lead ${key}: ${nameList(servers)}`);
+    .map(([key, servers]) => `${key} may have multiple leaders: ${nameList(servers)}`);
 }

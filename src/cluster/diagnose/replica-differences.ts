@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import type { ObservedReplica, ObservedStream } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 
@@ -50,19 +51,19 @@ export function isLikeLeader(replica: ObservedReplica, leader: ObservedReplica):
 const expiresLate = ({ hasExpired, state }: ObservedReplica, leader: ObservedReplica): boolean =>
   hasExpired === true && state.firstSeq < leader.state.firstSeq && state.messages > leader.state.messages;
 
-/** "ends at 12, but its leader n1 at 10". */
+/** "is at sequence 12, ahead of leader n1 at 10". */
 export function differenceText({ kind, replica, leader }: ReplicaDifference): string {
   const { state } = replica;
   const its = leader?.state ?? state;
   switch (kind) {
     case "lost":
-      return `reports that ${replica.lost} of its messages are lost`;
+      return `reports ${countText(replica.lost, "lost message")}`;
     case "further":
-      return `ends at ${state.lastSeq}, but its leader ${leader?.server} at ${its.lastSeq}`;
+      return `is at sequence ${state.lastSeq}, ahead of leader ${leader?.server} at ${its.lastSeq}`;
     case "firstSeq":
-      return `begins at ${state.firstSeq}, but its leader at ${its.firstSeq}`;
+      return `starts at sequence ${state.firstSeq}, but the leader starts at ${its.firstSeq}`;
     default:
-      return `has ${state[kind]} ${kind}, but its leader has ${its[kind]}`;
+      return `has ${state[kind]} ${kind}, but the leader has ${its[kind]}`;
   }
 }
 

@@ -28,8 +28,8 @@ export async function readLedgerFile(path: string): Promise<Ledger | undefined> 
   }
   const value = jsonIn<unknown>(text);
   if (!isLedger(value)) {
-    throw new RelightError("USAGE", `${path} is not a cluster ledger that this version of Relight can read`, {
-      hint: "The file was not changed. Give the ledger of an earlier run, or a file that does not exist yet.",
+    throw new RelightError("USAGE", `${path} is not a cluster ledger, or its format version is not supported`, {
+      hint: `Pass an existing cluster ledger or a new file path to ${Flag.ledger}. The file was not modified.`,
     });
   }
   return value;
@@ -42,7 +42,7 @@ export async function readLedgerFile(path: string): Promise<Ledger | undefined> 
 export async function changeLedgerFile(path: string, change: (ledger: Ledger) => Ledger): Promise<Ledger> {
   const directory = dirname(path);
   await makeDirectory(directory).catch(fileSystemFailure(`cannot create ${directory}`));
-  await using _ = await FileLock.take(`${path}.lock`, { waitMs: 10_000, what: `the ledger ${path}` });
+  await using _ = await FileLock.take(`${path}.lock`, { waitMs: 10_000, what: `the cluster ledger ${path}` });
   const changed = change((await readLedgerFile(path)) ?? emptyLedger);
   const staged = `${path}.${process.pid}.partial`;
   try {
@@ -98,9 +98,15 @@ export function refuseForeignLedger(
       ),
     );
     if (!shared) {
-      throw new RelightError("USAGE", `${path} is the ledger of another cluster, with the servers ${names(servers)}`, {
-        hint: `This cluster has the servers ${names(seen)}. Give each cluster its own ledger with ${Flag.ledger}. The file was not changed.`,
-      });
+      throw new RelightError(
+        "USAGE",
+        `cluster ledger ${path} belongs to another cluster (servers: ${names(servers)})`,
+        {
+          hint:
+            `Use ${Flag.ledger} to specify a separate ledger for this cluster (servers: ${names(seen)}). ` +
+            "The file was not modified.",
+        },
+      );
     }
   }
   const there = new Map(
@@ -115,12 +121,14 @@ export function refuseForeignLedger(
   if (both.length < 2 || both.includes(true)) return;
   throw new RelightError(
     "USAGE",
-    `${path} has ${both.length} streams with the names of this cluster's, but none was created at the same time`,
+    `cluster ledger ${path} does not match this cluster: all ${both.length} streams with matching names have ` +
+      "different creation times",
     {
       hint:
-        `If it belongs to another cluster of the same name, give this cluster its own ledger: ${Flag.ledger} <file>. If this cluster lost ` +
-        "all streams and they were created again, keep the ledger and every backup, and give cluster plan or apply " +
-        `${Flag.ifExists} merge. The file was not changed.`,
+        "If the ledger belongs to another cluster with the same name, specify a separate file with " +
+        `${Flag.ledger} <file>. If all streams in this cluster were lost and recreated, keep the ledger and all ` +
+        `backups, and pass ${Flag.ifExists} merge to cluster plan or cluster apply. ` +
+        "The file was not modified.",
     },
   );
 }

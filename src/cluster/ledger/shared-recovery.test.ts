@@ -130,7 +130,7 @@ describe("the pending work of a recovery in a repository", () => {
       const { store, warnings, host } = await scene(directory);
       store.isFull = true;
       await (await host("a")).note(removed);
-      assert.match(warnings.join(), /only this host can finish/);
+      assert.match(warnings.join(), /only be resumed from this host/);
       store.isFull = false;
       const again = await host("a");
       await again.shared.share();

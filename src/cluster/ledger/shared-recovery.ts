@@ -86,7 +86,8 @@ export class SharedRecovery {
       this.#isLocal = true;
       await changeLedgerFile(this.#options.ledger, (known) => ({ ...known, shared: this.#last?.ledger.shared }));
       this.#options.onWarning(
-        `the repository cannot be written, so only this host can finish this recovery: ${asRelightError(error).message}`,
+        "failed to write to the repository, so this recovery can only be resumed from this host: " +
+          `${asRelightError(error).message}`,
       );
     }
   }
@@ -97,7 +98,7 @@ export class SharedRecovery {
     const newest = before.at(-1)?.ledger.shared;
     if (newest && newest.id !== this.#last?.ledger.shared.id && !this.#sent.has(newest.id)) {
       throw new RelightError("LOCKED", "another host has taken over the recovery of this cluster", {
-        hint: "Let that run finish. If it has ended, run this command again.",
+        hint: "Wait for the recovery on the other host to finish. If it is no longer running, rerun this command.",
       });
     }
     const shared: SharedMark = {

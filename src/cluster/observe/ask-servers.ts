@@ -45,13 +45,13 @@ export async function pingServers(
       }
     }
   } catch (error) {
-    if (signal?.aborted) throw new RelightError("CANCELLED", "looking at the cluster was cancelled", { cause: error });
+    if (signal?.aborted) throw new RelightError("CANCELLED", "the cluster check was cancelled", { cause: error });
     if (answers.size === 0) return whyUnknown(error);
   } finally {
     stopTimer?.();
     stopLimit?.();
   }
-  if (answers.size === 0) return { unseen: "no-answer", detail: "no server answers on the system account" };
+  if (answers.size === 0) return { unseen: "no-answer", detail: "no server responded on the system account" };
   return [...answers.values()].sort((a, b) => a.server.name.localeCompare(b.server.name));
 }
 
@@ -75,7 +75,8 @@ export async function askServer<Data>(
     const subject = `$SYS.REQ.SERVER.${serverId}.${what}`;
     const reply = await system.request(subject, JSON.stringify(body), { timeout: timeoutMs });
     const { data, error } = reply.json<{ data?: Data; error?: { description?: string } }>();
-    if (data === undefined || data === null) return { unseen: "refused", detail: error?.description ?? "no data" };
+    if (data === undefined || data === null)
+      return { unseen: "refused", detail: error?.description ?? "empty response" };
     return data;
   } catch (error) {
     return whyUnknown(error);
@@ -89,7 +90,7 @@ export function whyUnknown(error: unknown): Unknown {
   if (/permissions? violation/i.test(`${text} ${cause}`)) return { unseen: "forbidden", detail: cause || text };
   const nobody = /no ?responders/i.test(`${(error as Error)?.name} ${text}`);
   if (nobody || (error instanceof RequestError && error.isNoResponders())) {
-    return { unseen: "refused", detail: "nobody answers: this user does not belong to the system account" };
+    return { unseen: "refused", detail: "no responders (the user is not in the system account)" };
   }
   return { unseen: "no-answer", detail: text };
 }

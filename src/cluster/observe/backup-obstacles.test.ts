@@ -14,7 +14,7 @@ describe("what a backup waits for", () => {
     assert.deepEqual(backupObstacles({ streams: [stream({}, {})], missing: [] }), []);
     assert.deepEqual(backupObstacles({ streams: [], missing: ["S"] }), ["S has no leader"]);
     const behind = stream({}, { current: false, lag: 9_000 });
-    assert.deepEqual(backupObstacles({ streams: [behind], missing: [] }), ["n3 catches up with S"]);
+    assert.deepEqual(backupObstacles({ streams: [behind], missing: [] }), ["S is lagging on n3"]);
   });
 
   it("is no replica that is offline, or lacks only the last messages of a busy stream", () => {

@@ -21,7 +21,7 @@ export function backupObstacles({
       const answer = { kind: "answered" } as const;
       const observed = describeStream({ account: "", name, answer, info, replicas: unknown, consumers: unknown });
       const late = laggards(observed).map((peer) => peer.name ?? peer.peer);
-      return late.length > 0 ? [`${nameList(late)} ${late.length === 1 ? "catches" : "catch"} up with ${name}`] : [];
+      return late.length > 0 ? [`${name} is lagging on ${nameList(late)}`] : [];
     });
   // No election brings back a stream that its servers do not have.
   const leaderless = missing.filter((name) => !notFound.includes(name));

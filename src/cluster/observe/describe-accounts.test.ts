@@ -66,7 +66,7 @@ describe("the streams of an account", () => {
     const { inventory, streams } = await probeOf(["leaf1"], { ORDERS: "leaf1", LOCAL: "leaf1" });
     assert.deepEqual(inventory, {
       unseen: "not-told",
-      detail: "leaf1 runs standalone JetStream in the same domain as this cluster, and may have answered instead",
+      detail: "the response may have come from leaf1 (standalone JetStream in the same domain as this cluster)",
     });
     assert.deepEqual(streams, [["ORDERS", "refused", "n1"]]);
   });

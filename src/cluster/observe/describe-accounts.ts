@@ -93,12 +93,12 @@ function isFrom(alone: readonly string[], info: StreamInfo | undefined): boolean
   return alone.includes(info?.cluster?.leader ?? "");
 }
 
-const elsewhere = { kind: "refused", detail: "a server outside this cluster answered" } as const;
+const elsewhere = { kind: "refused", detail: "a server outside this cluster responded" } as const;
 
 /** The stream list, or unknown if a server outside this cluster may have answered instead. */
 function listedBy(alone: readonly string[], names: Known<readonly string[]>): Known<readonly string[]> {
   if (alone.length === 0 || isUnknown(names)) return names;
-  const detail = `${nameList(alone)} ${alone.length === 1 ? "runs" : "run"} standalone JetStream in the same domain as this cluster, and may have answered instead`;
+  const detail = `the response may have come from ${nameList(alone)} (standalone JetStream in the same domain as this cluster)`;
   return { unseen: "not-told", detail };
 }
 

@@ -103,7 +103,7 @@ export function describeConsumer(
   const config = told.find(({ detail }) => detail.config)?.detail.config;
   // Only the leader knows the position of a consumer. A follower may still report 0.
   const leader = told.find(({ server }) => server === group.leader)?.detail;
-  const notTold: Unknown = spoken ? { unseen: "not-told", detail: "it has no leader that could tell" } : why;
+  const notTold: Unknown = spoken ? { unseen: "not-told", detail: "the consumer has no leader" } : why;
   const ownReplicas = Number(config?.num_replicas ?? 0);
   return {
     name,

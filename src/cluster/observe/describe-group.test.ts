@@ -119,12 +119,16 @@ describe("describeMeta", () => {
 
   it("says why there is no leader", () => {
     const cases: readonly [string, readonly ServerView[], RegExp][] = [
-      ["a dead one is remembered", [server("n1", { leader: "n3", ...size })], /^n3, which others .*, does not answer$/],
-      ["no server knows a leader", [server("n1", size)], /^no server that answers knows a leader$/],
+      [
+        "a dead one is remembered",
+        [server("n1", { leader: "n3", ...size })],
+        /^the reported leader \(n3\) is unreachable$/,
+      ],
+      ["no server knows a leader", [server("n1", size)], /^no reachable server reports a leader$/],
       [
         "it is cut off",
         [server("n1", { leader: "n1", replicas: [silent("n2"), silent("n3")], ...size })],
-        /^n1 claims to lead, but has not heard enough of the 3 members/,
+        /^n1 claims leadership but has not reached a quorum of 3 members/,
       ],
       [
         "there are two",
@@ -132,7 +136,7 @@ describe("describeMeta", () => {
           server("n1", { leader: "n1", replicas: [up("n2"), up("n3")], ...size }),
           server("n2", { leader: "n2", replicas: [up("n1"), up("n3")], ...size }),
         ],
-        /^n1 and n2 each claim to lead$/,
+        /^n1 and n2 each claim leadership$/,
       ],
     ];
     for (const [title, servers, expected] of cases) {

@@ -60,7 +60,7 @@ function peersOfLeader(leader: string, replicas: readonly PeerAnswer[]): readonl
 function peersOfFollowers(testimonies: readonly Testimony[]): Known<readonly ObservedPeer[]> {
   const peers = new Map<string, ObservedPeer>();
   const add = (who: Pick<ObservedPeer, "name" | "peer">): void => {
-    peers.set(who.peer, { ...who, standing: { unseen: "not-told", detail: "it has no leader that could tell" } });
+    peers.set(who.peer, { ...who, standing: { unseen: "not-told", detail: "the Raft group has no leader" } });
   };
   for (const { server, group } of testimonies) {
     add({ name: server, peer: peerIdOf(server) });

@@ -12,7 +12,7 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
     const meta = (isKnown(jsz) ? jsz.meta_cluster : undefined) ?? ping.statsz?.jetstream?.meta;
     return meta ? [{ server: ping.server.name, meta, holds: isKnown(jsz) && (jsz.streams ?? 0) > 0 }] : [];
   });
-  if (answers.length === 0) return { unseen: "not-told", detail: "no server that answers belongs to a meta group" };
+  if (answers.length === 0) return { unseen: "not-told", detail: "no reachable server is in a meta group" };
   const testimonies = answers.map(({ server, meta }): Testimony => {
     const { leader, replicas = null } = meta;
     return { server, group: { replicas, leader: leader || undefined }, quorum: requiredQuorum(meta) };
@@ -36,7 +36,7 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
     size,
     quorumNeeded: leaders?.quorum_needed ?? quorumOf(size),
     // Without a leader old servers report only the size, and those that answer may not be all members.
-    peers: complete ? peers : { unseen: "not-told", detail: "only a meta leader names all members" },
+    peers: complete ? peers : { unseen: "not-told", detail: "only the meta leader can list all members" },
     rescue: answers.some(({ meta }) => meta.rescue === true),
     pending: pendingOf(leaders),
   };
@@ -62,14 +62,14 @@ function whyNoLeader(
   size: number,
 ): string {
   const [claimant] = claimants;
-  if (claimants.length > 1) return `${claimants.join(" and ")} each claim to lead`;
+  if (claimants.length > 1) return `${claimants.join(" and ")} each claim leadership`;
   if (claimant !== undefined) {
     const members = isKnown(peers) ? Math.max(peers.length, size) : size;
-    return `${claimant} claims to lead, but has not heard enough of the ${members} members in the last 10 s`;
+    return `${claimant} claims leadership but has not reached a quorum of ${members} members in the last 10 s`;
   }
   const named = [...new Set(claims.flatMap(({ leader }) => (leader === null ? [] : [leader])))];
   const silent = named.filter((name) => !claims.some(({ server }) => server === name));
-  if (silent.length > 0) return `${silent.join(" and ")}, which others name as the leader, does not answer`;
-  if (named.length > 0) return `${named.join(" or ")}, which others name as the leader, does not claim to lead`;
-  return "no server that answers knows a leader";
+  if (silent.length > 0) return `the reported leader (${silent.join(" or ")}) is unreachable`;
+  if (named.length > 0) return `the reported leader (${named.join(" or ")}) does not claim leadership`;
+  return "no reachable server reports a leader";
 }

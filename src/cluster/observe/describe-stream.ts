@@ -81,7 +81,7 @@ function createdOf(
   return told.size === 1 ? [...told][0] : undefined;
 }
 
-const noLeader = "it has no leader that could tell";
+const noLeader = "the stream has no leader";
 
 /**
  * The reports on the group: from the servers with a replica, and from the server that answered INFO. That is the

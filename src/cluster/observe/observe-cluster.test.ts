@@ -174,7 +174,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.deepEqual(one.replicas, []);
       const verdict = diagnoseStream(one, probe);
       assert.equal(verdict.state, "gone");
-      assert.match(verdict.reason, new RegExp(`it was on ${victim}, which does not answer`));
+      assert.match(verdict.reason, new RegExp(`stored only on unreachable server ${victim}`));
 
       const blind = await observeCluster({ account: session.api, ...settings });
       assert.equal(stateOf(blind, "ONE"), "unknown");
@@ -192,7 +192,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.ok(isKnown(probe.meta));
       assert.ok(probe.meta.whyNoLeader);
       assert.equal(probe.meta.size, 3);
-      assert.match(diagnoseStream(streamOf(probe, "ORDERS"), probe).reason, /^1 of 3 replicas is up, 2 are needed/);
+      assert.match(diagnoseStream(streamOf(probe, "ORDERS"), probe).reason, /^1 of 3 replicas online \(quorum: 2\)/);
     });
   });
 }

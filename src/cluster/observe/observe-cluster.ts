@@ -223,7 +223,7 @@ export async function readClusterState({
   const wait = Math.max(0, Math.ceil(gapMs - seconds() * 1_000));
   onWait?.(wait);
   await pause(options, wait).catch((error: unknown) => {
-    throw new RelightError("CANCELLED", "looking at the cluster was cancelled", { cause: error });
+    throw new RelightError("CANCELLED", "the cluster check was cancelled", { cause: error });
   });
   return clusterStateOf(await observeCluster({ ...options, earlier: first }), first);
 }

@@ -48,20 +48,23 @@ describe("which server can take a replica", () => {
       );
       return withMeta(probe, { peers, size: 3, quorumNeeded: 2 });
     };
-    assert.equal(against({ later: stranger }), "is not a member of the meta group");
-    assert.equal(against({ words: { gone: ["n3"], drain: ["n4"] } }), "is being drained");
+    assert.equal(against({ later: stranger }), "not a member of the meta group");
+    assert.equal(against({ words: { gone: ["n3"], drain: ["n4"] } }), "being drained");
   });
 
   it("CP-21: refuses servers of another cluster, with other tags, or with the tag !jetstream", () => {
-    assert.equal(against({ server: { n4: { cluster: "OTHER" } } }), "is in cluster OTHER");
-    assert.equal(against({}, { placement: { tags: ["ssd"] } }), "does not have the tag ssd");
-    assert.equal(against({ server: { n4: { tags: ["hdd"] } } }, { placement: { tags: ["!hdd"] } }), "has the tag hdd");
-    assert.equal(against({ server: { n4: { tags: ["!jetstream"] } } }), "has the tag !jetstream");
+    assert.equal(against({ server: { n4: { cluster: "OTHER" } } }), "in a different cluster (OTHER)");
+    assert.equal(against({}, { placement: { tags: ["ssd"] } }), "missing tag ssd");
+    assert.equal(
+      against({ server: { n4: { tags: ["hdd"] } } }, { placement: { tags: ["!hdd"] } }),
+      "excluded by tag hdd",
+    );
+    assert.equal(against({ server: { n4: { tags: ["!jetstream"] } } }), "excluded by tag !jetstream");
   });
 
   it("CP-21: refuses servers without room for max_bytes of the stream", () => {
     const server = { n4: { jetstream: jetstream({ freeStorage: 59_999 }) } };
-    assert.equal(against({ server }, { maxBytes: 60_000 }), "has only 59999 bytes free");
+    assert.equal(against({ server }, { maxBytes: 60_000 }), "only 59999 bytes free");
   });
 
   it("CP-21: refuses servers without a value of the unique tag, or with a value that another replica has", () => {
@@ -74,7 +77,23 @@ describe("which server can take a replica", () => {
       },
     });
     assert.equal(against(zones(["az:c"])), null);
-    assert.equal(against(zones(["AZ:B"])), "has the tag az:b, which n2 has, too");
-    assert.equal(against(zones([])), "has no tag az:");
+    assert.equal(against(zones(["AZ:B"])), "shares unique tag az:b with n2");
+    assert.equal(against(zones([])), 'missing unique tag "az:"');
+  });
+
+  it("keeps the step id of release 1.2.0, by which saved plans are matched", () => {
+    const tagged = (zone: string) => ({ jetstream: jetstream({ uniqueTag: "az:" }), tags: ["ssd", zone] });
+    const { config, ...stream } = shortOfN3();
+    assert.ok("replicas" in config);
+    const { steps } = planOf({
+      servers: withSpare,
+      ...n3Gone,
+      server: { n1: tagged("az:a"), n2: tagged("az:b"), n4: tagged("az:b") },
+      streams: [{ ...stream, config: { ...config, placement: { tags: ["ssd"] }, maxBytes: 60_000 } }],
+    });
+    assert.equal(
+      steps.find(({ kind }) => kind === "add-node")?.id,
+      "add-node:in cluster C, with the tags ssd, with a value of az: that n1 and n2 have not, with 60000 bytes free",
+    );
   });
 });

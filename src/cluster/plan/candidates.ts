@@ -14,10 +14,12 @@ export interface Candidates {
    * Servers without room for what the stream holds. The meta leader does not check that, and may choose one of them.
    */
   readonly cramped: readonly string[];
-  /** Why each of the other living servers cannot take it: "n4: does not have the tag ssd". */
+  /** Why each of the other living servers cannot take it: "n4: missing tag ssd". */
   readonly refusals: readonly string[];
   /** What a server to be added must be like. */
   readonly need: string;
+  /** The same in the wording of step ids. It must never change, because saved plans are matched by their step ids. */
+  readonly needId: string;
 }
 
 /**
@@ -51,20 +53,42 @@ export function candidates(
     else {
       cramped.push(server.name);
       const free = groupDigits(jetstream?.freeStorage ?? 0);
-      const others = (promised.get(server.name) ?? 0) > 0 ? ", and it has to take other streams, too" : "";
-      refusals.push(`${server.name}: has ${free} bytes free, but the stream needs ${groupDigits(held)}${others}`);
+      const others = (promised.get(server.name) ?? 0) > 0 ? " in addition to other planned replicas" : "";
+      refusals.push(`${server.name}: ${free} bytes free, but the stream requires ${groupDigits(held)}${others}`);
     }
   }
-  const need = [
-    ...(cluster ? [`in cluster ${cluster}`] : []),
-    ...(tags.length > 0 ? [`with the tags ${tags.join(", ")}`] : []),
-    ...(unique === null ? [] : [uniqueNeed(unique, retained)]),
-    ...(room > 0 ? [`with ${room} bytes free`] : []),
-  ].join(", ");
-  return { names, cramped, refusals, need: need === "" ? "any server of the cluster" : need };
+  const required = { cluster, tags, room, unique, retained };
+  return { names, cramped, refusals, need: describeNeed(required), needId: formatNeedId(required) };
 }
 
-function uniqueNeed(unique: string, retained: readonly string[]): string {
+export const anyServer = "any server of the cluster";
+
+/** "in cluster C with tag ssd and 1000 bytes free" */
+function describeNeed({ cluster, tags, room, unique, retained }: Requirements): string {
+  const otherValue = retained.length > 0 ? ` not used by ${retained.join(" or ")}` : "";
+  const features = [
+    ...(tags.length > 0 ? [`${tags.length === 1 ? "tag" : "tags"} ${tags.join(", ")}`] : []),
+    ...(unique === null ? [] : [`a unique "${unique}" tag${otherValue}`]),
+    ...(room > 0 ? [`${groupDigits(room)} bytes free`] : []),
+  ];
+  const parts = [
+    ...(cluster ? [`in cluster ${cluster}`] : []),
+    ...(features.length > 0 ? [`with ${nameList(features)}`] : []),
+  ];
+  return parts.join(" ") || anyServer;
+}
+
+function formatNeedId({ cluster, tags, room, unique, retained }: Requirements): string {
+  const parts = [
+    ...(cluster ? [`in cluster ${cluster}`] : []),
+    ...(tags.length > 0 ? [`with the tags ${tags.join(", ")}`] : []),
+    ...(unique === null ? [] : [formatUniqueTagId(unique, retained)]),
+    ...(room > 0 ? [`with ${room} bytes free`] : []),
+  ];
+  return parts.join(", ") || anyServer;
+}
+
+function formatUniqueTagId(unique: string, retained: readonly string[]): string {
   if (retained.length === 0) return `with a tag ${unique}`;
   return `with a value of ${unique} that ${nameList(retained)} ${retained.length === 1 ? "has" : "have"} not`;
 }
@@ -89,26 +113,27 @@ interface Requirements {
 }
 
 function refusal(view: View, server: ServerHealth, required: Requirements): string | null {
-  if (!server.member) return "is not a member of the meta group";
-  if (view.request.words.drain.includes(server.name)) return "is being drained";
+  if (!server.member) return "not a member of the meta group";
+  if (view.request.words.drain.includes(server.name)) return "being drained";
   const { seen } = server;
-  if (seen === null || !isKnown(seen.jetstream)) return "did not report its storage";
+  if (seen === null || !isKnown(seen.jetstream)) return "free storage unknown";
   const cluster = knownOr(seen.cluster, null);
-  if (required.cluster && cluster !== null && cluster !== required.cluster) return `is in cluster ${cluster}`;
+  if (required.cluster && cluster !== null && cluster !== required.cluster)
+    return `in a different cluster (${cluster})`;
   const tags = knownOr(seen.tags, []).map((tag) => tag.toLowerCase());
-  if (tags.includes("!jetstream")) return "has the tag !jetstream";
+  if (tags.includes("!jetstream")) return "excluded by tag !jetstream";
   for (const tag of required.tags.map((one) => one.toLowerCase())) {
     if (tag.startsWith("!") ? tags.includes(tag.slice(1)) : !tags.includes(tag)) {
-      return tag.startsWith("!") ? `has the tag ${tag.slice(1)}` : `does not have the tag ${tag}`;
+      return tag.startsWith("!") ? `excluded by tag ${tag.slice(1)}` : `missing tag ${tag}`;
     }
   }
-  if (required.room > seen.jetstream.freeStorage) return `has only ${seen.jetstream.freeStorage} bytes free`;
+  if (required.room > seen.jetstream.freeStorage) return `only ${seen.jetstream.freeStorage} bytes free`;
   const { unique } = required;
   if (unique !== null) {
     const own = tags.find((tag) => tag.startsWith(unique.toLowerCase()));
-    if (own === undefined) return `has no tag ${unique}`;
+    if (own === undefined) return `missing unique tag "${unique}"`;
     const used = required.retained.find((name) => tagsOf(view, name).includes(own));
-    if (used !== undefined) return `has the tag ${own}, which ${used} has, too`;
+    if (used !== undefined) return `shares unique tag ${own} with ${used}`;
   }
   return null;
 }

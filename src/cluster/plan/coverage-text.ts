@@ -1,6 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import { groupDigits, timeText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import { streamKey } from "../state/ledger.ts";
@@ -32,34 +32,49 @@ export function coverageText(view: View, facts: CoverageFacts): string {
   const key = streamKey(account, name);
   const moved = movedText(view.streamsByKey.get(key)?.movedFrom ?? []);
   const caveat = moved ?? unwatchedText(unwatched);
-  const held = baseline === null ? "nobody knows what it held" : `the stream held sequences up to ${baseline.lastSeq}`;
-  if (backup === null) return ambiguousText(view, account, name) ?? `${key}: no proven backup, and ${held}${caveat}`;
-  if (unsure && moved === null) return `${key}: ${asOfText(backup)}; Relight never saw what it held`;
-  const has = `a backup of ${backup.takenAt} ends at ${backup.lastSeq}`;
+  const held =
+    baseline === null
+      ? "the stream's last sequence is unknown"
+      : `the stream's last known sequence is ${baseline.lastSeq}`;
+  if (backup === null)
+    return ambiguousText(view, account, name) ?? `${key}: no verified backup found, and ${held}${caveat}`;
+  if (unsure && moved === null) return `${key}: ${asOfText(backup)}; ${held}`;
+  const has = `the backup from ${backup.takenAt} ends at sequence ${backup.lastSeq}`;
   if (!isOwn && created !== null) {
-    return `${key}: ${has}, but belongs to another stream of that name, created on ${backup.created}; this one was created on ${created}, and ${held}`;
+    return (
+      `${key}: ${has} but belongs to a different stream with the same name (created ${backup.created}, expected ` +
+      `${created}); ${held}`
+    );
   }
   if (baseline === null) return `${key}: ${has}, and ${held}`;
   const lacks = baseline.lastSeq - backup.lastSeq;
-  return `${key}: ${has}, and ${lacks > 0 ? `lacks the last ${lacks} sequences` : held}${caveat}`;
+  return (
+    `${key}: ` +
+    `${has}${lacks > 0 ? ` and is missing the last ${countText(lacks, "sequence number")}` : `, and ${held}`}${caveat}`
+  );
 }
 
-/** "comes back as of 2026-12-18 03:10:00 UTC (3,000 messages), and everything after that is lost" */
+/** "will be restored to 2026-12-18 03:10:00 UTC (3,000 messages), and any later messages will be lost" */
 function asOfText({ takenAt, messages }: UsableBackup): string {
-  return `comes back as of ${timeText(takenAt)} (${groupDigits(messages)} messages), and everything after that is lost`;
+  return (
+    `will be restored to ${timeText(takenAt)} (${countText(messages, "message")}), and any later messages will be ` +
+    "lost"
+  );
 }
 
 /** A stream that was moved or created again since it was last seen may have new messages. */
 function movedText(movedFrom: readonly string[]): string | null {
   if (movedFrom.length === 0) return null;
-  const has = movedFrom.length === 1 ? "has" : "have";
-  return `; that was on ${movedFrom.join(", ")}, which no longer ${has} it, and nobody knows what was written after that`;
+  return `; the stream is no longer on ${movedFrom.join(", ")}, so any later writes are unknown`;
 }
 
 function unwatchedText(period: Period | null): string {
   if (period === null) return "";
   const span = spanText(Date.parse(period.until) - Date.parse(period.from));
-  return `; Relight last saw it on ${period.from}, up to ${span} before its server died, and does not know what was written in between`;
+  return (
+    `; the stream was last seen at ${period.from}, up to ${span} before its server failed, so any later writes are ` +
+    "unknown"
+  );
 }
 
 /** Why a backup does not count if several accounts have a stream of this name; null: there is no such backup. */
@@ -67,23 +82,26 @@ function ambiguousText(view: View, account: string, name: string): string | null
   const others = [...(view.owners.get(name) ?? [])].filter((owner) => owner !== account);
   const unsigned = view.backups.get(name)?.find((one) => one.account === null);
   if (unsigned === undefined || others.length === 0) return null;
-  return `${account}/${name}: ${unsigned.path} may be of ${others.map((owner) => `${owner}/${name}`).join(", ")}: the backup does not name its account`;
+  return (
+    `${account}/${name}: backup ${unsigned.path} does not record its account and may belong to ` +
+    `${others.map((owner) => `${owner}/${name}`).join(", ")}`
+  );
 }
 
-export const noLostMessagesText = (key: string): string => `${key}: no backup has any of the lost messages`;
+export const noLostMessagesText = (key: string): string => `${key}: no backup contains any of the lost messages`;
 
 /** For a stream that may not lose its last replica. `lacks`: its `coverageText`. */
 export function lastReplicaTexts(view: View, key: string, lacks: string): Pick<Blocker, "text" | "hint"> {
   const copies = (view.copies.get(key) ?? []).map((copy) => copy.key);
   const mirror =
-    copies.length > 0 ? ` ${copies.join(", ")} copies from it and may be the best backup: back that up, too.` : "";
+    copies.length > 0 ? ` Also back up ${copies.join(", ")}, which may contain the most complete copy of ${key}.` : "";
   return {
-    text: `every replica would be lost: ${lacks}`,
+    text: `all replicas would be lost. ${lacks}`,
     hint:
-      `Bring the server back with its disk, or give a backup that reaches that far (${Flag.backups}, -r). If you can lose what is missing, ` +
-      `add ${shellCommand`--allow-loss ${key}`} to this command.${mirror}`,
+      `Restart the server with its disk, or specify a complete backup (${Flag.backups}, -r). ` +
+      `To accept the data loss instead, pass ${shellCommand`--allow-loss ${key}`}.${mirror}`,
   };
 }
 
 export const shortBackupHint = (key: string): string =>
-  `Give a backup that reaches further. If you can lose what the backup lacks, add ${shellCommand`--allow-loss ${key}`} to this command.`;
+  `Specify a more recent backup, or pass ${shellCommand`--allow-loss ${key}`} to accept the data loss.`;

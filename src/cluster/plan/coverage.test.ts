@@ -67,7 +67,10 @@ describe("which backup counts", () => {
     const other = gone({}, backup("ONE", 9_000, { created: "2025-06-01T00:00:00Z" }));
     assert.deepEqual(removal(other), ["r1-uncovered"]);
     const [said] = stepOf(other, "peer-remove:n3").blockers;
-    assert.match(said?.text ?? "", /ends at 9000, but belongs to another stream of that name, created on 2025-06-01/);
+    assert.match(
+      said?.text ?? "",
+      /sequence 9000 but belongs to a different stream with the same name \(created 2025-06-01/,
+    );
     const both = gone(
       {},
       backup("ONE", 9_000, { created: newer }),
@@ -125,7 +128,7 @@ describe("which backup counts", () => {
     assert.deepEqual(removal(two(old)), []);
     for (const created of [newer, null]) {
       assert.deepEqual(removal(two(created)), ["r1-uncovered"]);
-      assert.match(stepOf(two(created), "peer-remove:n3").blockers[0]?.text ?? "", /may be of OTHER\/ONE/);
+      assert.match(stepOf(two(created), "peer-remove:n3").blockers[0]?.text ?? "", /may belong to OTHER\/ONE/);
     }
   });
 
@@ -167,16 +170,16 @@ describe("which backup counts", () => {
   it("says when Relight last looked, if that was long before the server died", () => {
     const stale = gone({ countersAt: before(3 * 86_400_000) }, backup("ONE", 500));
     const said = stepOf(stale, "peer-remove:n3").evidence.join();
-    assert.match(said, /Relight last saw it on 2025-12-29T12:00:00.000Z, up to 3 days before its server died/);
+    assert.match(said, /the stream was last seen at 2025-12-29T12:00:00.000Z, up to 3 days before its server failed/);
     assert.equal(stepOf(stale, "restore:APP/ONE").safe, false);
-    assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "peer-remove:n3").evidence.join(), /nobody knows/);
+    assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "peer-remove:n3").evidence.join(), /unknown/);
   });
 
   it("says that messages come back that were acknowledged or purged since the backup", () => {
     const taken = gone({ counters: { ...counters(500), messages: 10 } }, backup("ONE", 500));
-    assert.match(stepOf(taken, "restore:APP/ONE").risk, /500 messages and the stream had 10 left: .* come back/);
-    assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "restore:APP/ONE").risk, /come back/);
+    assert.match(stepOf(taken, "restore:APP/ONE").risk, /will reappear \(backup: 500 messages, stream: 10\)/);
+    assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "restore:APP/ONE").risk, /will reappear/);
     const newer = gone({ counters: counters(20) }, backup("ONE", 500));
-    assert.doesNotMatch(stepOf(newer, "restore:APP/ONE").risk, /come back/);
+    assert.doesNotMatch(stepOf(newer, "restore:APP/ONE").risk, /will reappear/);
   });
 });

@@ -19,7 +19,8 @@ function countUnreadable(mirror: StreamHealth | null | undefined): number {
 export const isDamagedMirror = (mirror: StreamHealth | null | undefined): boolean => countUnreadable(mirror) > 0;
 
 export const damageText = (mirror: StreamHealth): string =>
-  `the server has damaged mirror ${mirror.key}: at least ${countText(countUnreadable(mirror), "message")} cannot be read or backed up`;
+  `mirror ${mirror.key} was corrupted by the server: at least ${countText(countUnreadable(mirror), "message")} ` +
+  "cannot be read or backed up";
 
 /** A damaged mirror gets no safety backup, so only the operator can decide to delete it. Pure. */
 export function damagedMirrorBlocker(mirror: StreamHealth): Blocker {
@@ -28,8 +29,8 @@ export function damagedMirrorBlocker(mirror: StreamHealth): Blocker {
     code: "damaged-mirror",
     text: damageText(mirror),
     hint:
-      "To delete the mirror and restore it from its backup, run the command again with " +
-      `${shellCommand`--allow-loss ${key}`}. Messages that only the mirror has will be lost. ` +
+      `To delete the mirror and restore it from backup, rerun with ${shellCommand`--allow-loss ${key}`}. ` +
+      "Messages that exist only in the mirror will be lost. " +
       "To keep its files, copy its store directory first.",
   };
 }

@@ -50,8 +50,9 @@ export function findLostStreams(view: View): readonly LostStream[] {
       const { owed, servers = [] } = view.memory.get(key) ?? {};
       const because = owed
         ? `${key} lost its last replica when ${owed.because}`
-        : `every replica of ${key} was on ${servers.join(", ")}, which was removed`;
-      const why = `${because}, and the stream in its place is empty`;
+        : `all replicas of ${key} were on removed ${servers.length === 1 ? "server" : "servers"} ` +
+          `${servers.join(", ")}`;
+      const why = `${because}, and only an empty placeholder stream remains`;
       losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
     }
     if (stream.kind !== "lost" && stream.kind !== "unplaced") continue;
@@ -59,8 +60,8 @@ export function findLostStreams(view: View): readonly LostStream[] {
     if (home.some((server) => mayReturn(view, server))) continue;
     // If nobody knows where the stream was, it is lost only if a server is gone that may have had it.
     if (group === null && !everyServer.some((server) => view.servers.get(server)?.kind === "gone")) continue;
-    const where = group === null ? "a server that is gone, because no living server has it" : group.join(", ");
-    const why = `every replica of ${key} was on ${where}`;
+    const where = group === null ? "a lost server (no running server has a replica)" : group.join(", ");
+    const why = `all replicas of ${key} were on ${where}`;
     losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
   }
   for (const { kind, account, stream: name, text, certain, loss } of view.regressions) {
@@ -77,7 +78,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
       block(
         "may-come-back",
         `${silent.join(", ")} may still have a copy of ${key}`,
-        `Start it with its disk first, or pass ${Flag.gone} if it will not come back.`,
+        `Restart the server with its disk first, or pass ${Flag.gone} if the server is permanently lost.`,
       );
     }
     const messages = health?.state?.messages ?? 0;
@@ -87,8 +88,10 @@ export function findLostStreams(view: View): readonly LostStream[] {
     if (kind !== "emptied" && !named && !isAwaited) {
       block(
         "on-purpose",
-        `${text}: Relight cannot tell whether a person did this or the stream was lost`,
-        `If it was lost, pass ${shellCommand`--restore ${key}`}. If a person did this on purpose, or has restored it by hand, pass ${shellCommand`--accept ${key}`}.`,
+        `${text}, which may be intentional or data loss`,
+        `To restore the stream, pass ${shellCommand`--restore ${key}`}. ` +
+          "If the change was intentional or you restored the stream manually, pass " +
+          `${shellCommand`--accept ${key}`}.`,
       );
     }
     // If a restore is pending, messages that arrived in the meantime are kept and added after it.
@@ -127,8 +130,8 @@ export function findLostStreams(view: View): readonly LostStream[] {
 
 const writtenSince = (key: string): Blocker => ({
   code: "written-since",
-  text: `${key} has new messages that arrived since`,
-  hint: `To merge them with the backup, pass ${shellCommand`--restore ${key}`} or ${Flag.ifExists} merge.`,
+  text: `${key} has received new messages since the data loss`,
+  hint: `To merge the new messages with the backup, pass ${shellCommand`--restore ${key}`} or ${Flag.ifExists} merge.`,
 });
 
 /**
@@ -144,7 +147,7 @@ function onlyInBackups(view: View): readonly LostStream[] {
     const unknown = named.filter((key) => !known.has(key) && !view.memory.has(key));
     return unknown.map((key): LostStream => {
       const name = key.slice(account.length + 1);
-      const why = `you asked to restore ${key}, which neither the cluster nor the ledger knows`;
+      const why = `${key} was specified with ${Flag.restore} and is not in the cluster or the cluster ledger`;
       return { account, name, key, health: null, why, blockers: [], stub: false };
     });
   });
@@ -179,11 +182,11 @@ function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null
   const key = streamKey(account, name);
   // Up to 2.14, a server that gives the restore up deletes whatever has the name, even a newer restore.
   const until = new Date(Date.parse(restoringAt) + timings.abandonedRestore.withinMs).toISOString();
-  const why = `a restore of ${key} was cut off on ${restoringAt}`;
+  const why = `the restore of ${key} started at ${restoringAt} was interrupted`;
   const wait = waitStep({
     id: `restore:${key}`,
     target: { account, stream: name },
-    why: `${why}; the server may still be working on it, and delete what is created in the meantime`,
+    why: `${why}. The server may still be processing the restore and could delete a new stream with the same name`,
     verify: verifications.streamGone,
     until,
   });

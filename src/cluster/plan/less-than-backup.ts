@@ -95,7 +95,7 @@ function judge(
   const overwritten = counted.find((one) => health?.seen && beganAgain(health.seen, one));
   const backup = overwritten ?? counted[0];
   if (backup === undefined) return [];
-  const taken = `the backup of ${timeText(backup.takenAt)} has sequences up to ${backup.lastSeq}`;
+  const taken = `the backup from ${timeText(backup.takenAt)} ends at sequence ${backup.lastSeq}`;
   const found = { account, name, key, health, backup };
   if (health === null) {
     const complete = view.request.clusterState.later.accounts.some(
@@ -111,11 +111,11 @@ function judge(
   const isEarlier = backup.role === "superseded";
   const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);
   if (overwritten && state.lastSeq >= backup.lastSeq && reusesSequences(state, backup.trace)) {
-    return [{ ...found, same, text: `${key} began again: ${taken}, and the stream has newer messages under them` }];
+    return [{ ...found, same, text: `${key} reused sequence numbers for new messages (${taken})` }];
   }
   // A replica that is still being copied, or that leads for a moment, may hold less than another one.
   const states = [state, ...knownOr(seen.replicas, []).map((replica) => replica.state)];
   if (states.some(({ lastSeq }) => lastSeq >= backup.lastSeq)) return [];
-  const again = isEarlier ? " was created again and" : "";
-  return [{ ...found, same, text: `${key}${again} ends at ${state.lastSeq}, but ${taken}` }];
+  const again = isEarlier ? " was recreated and" : "";
+  return [{ ...found, same, text: `${key}${again} ends at sequence ${state.lastSeq}, but ${taken}` }];
 }

@@ -98,7 +98,7 @@ describe("a stream that only a backup has", () => {
   const notes = (words: object): string => planOf({ servers: three, backups: [backup("ONE")], words }).notes.join("\n");
 
   it("CP-62: is a note that says how to restore it, until the operator names it", () => {
-    assert.match(notes({}), /neither the cluster nor the ledger knows: ONE\. To restore one: --restore APP\/ONE\.$/);
+    assert.match(notes({}), /only in backups: ONE\. .* --restore APP\/ONE\.$/);
     assert.equal(notes({ restore: ["APP/ONE"] }), "");
   });
 

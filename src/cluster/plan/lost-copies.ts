@@ -16,14 +16,20 @@ export function copiesAmong(givenUp: readonly GivenUpStream[], { backups, memory
 export function lostCopiesRisk(copies: readonly GivenUpStream[]): string {
   if (copies.length === 0) return "";
   const names = shortNameList(copies.map(({ account, stream }) => streamKey(account, stream)));
-  return `stop the workers of ${names} first, or they may get acknowledged messages again: a lost copy starts anew; `;
+  return (
+    `stop the consumer applications of ${names} first, because a lost mirror or sourcing stream restarts from the ` +
+    "beginning and may redeliver acknowledged messages; "
+  );
 }
 
 /** The cluster creates a lost copy again at once. No restore can take back what its consumers got from it. Pure. */
 export const lostCopy = (account: string, stream: string): ManualCheck => ({
   step: `ask:repeats:${streamKey(account, stream)}`,
   text:
-    `${streamKey(account, stream)} was lost, and began to copy its origins from their start. It may hold messages twice, ` +
-    "or lack some that they dropped meanwhile. Its consumers may get acknowledged messages again",
-  hint: `Compare it with its origins, and see where its consumers are: ${shellCommand`nats consumer report ${stream}`}`,
+    `${streamKey(account, stream)} was lost and restarted copying from the beginning of its source streams. ` +
+    "It may contain duplicates or be missing messages that the sources no longer have. " +
+    "Its consumers may redeliver acknowledged messages",
+  hint:
+    "Compare the stream with its source streams, and check the consumer positions: " +
+    `${shellCommand`nats consumer report ${stream}`}`,
 });

@@ -81,81 +81,83 @@ export const condition = (code: ConditionCode, text: string): Condition => ({ co
 /** How each kind of change is checked, how often, and how long it may take: from experience with real clusters. */
 export const verifications = {
   leaderStable: {
-    text: "the same leader in three probes, every replica current",
+    text: "the leader is stable for three probes and all replicas are current",
     done: "leader-stable",
     pollMs: 500,
     giveUpMs: 30_000,
   },
   memberCurrent: {
-    text: "it is a current member of the meta group, and its /healthz is ok",
+    text: "the server is a current member of the meta group and passes its health check",
     done: "member-current",
     pollMs: 500,
     giveUpMs: 60_000,
   },
   healed: {
     text:
-      "the server is in no group any more (meta group, streams, consumers); every group has a leader, and three probes show its " +
-      "replicas as current, except those on other dead servers; no stream that had another replica holds less than before",
+      "the server has left all Raft groups, every group has a leader, and all replicas on running servers are " +
+      "current for three probes. No replicated stream has lost messages",
     done: "member-gone-and-healed",
     pollMs: 500,
     giveUpMs: 60_000,
   },
   replicasCurrent: {
-    text: "the wanted number of replicas, all current in three probes, and no fewer messages than before",
+    text: "all configured replicas are current for three probes and the message count has not dropped",
     done: "replicas-current",
     pollMs: 500,
     giveUpMs: 60_000,
   },
   survivorLeads: {
-    text: "a replica that answers leads, with the same first and last sequence and as many messages as before",
+    text: "a surviving replica is the leader, with the same sequence range and message count as before",
     done: "survivor-leads",
     pollMs: 500,
     giveUpMs: 30_000,
   },
   peerDropped: {
-    text: "the server is not in the stream's group any more; if enough other replicas answer, they have a leader and no fewer messages than before",
+    text:
+      "the server is no longer a peer of the stream. " +
+      "If a quorum is online, the stream has a leader and its message count has not dropped",
     done: "peer-dropped",
     pollMs: 500,
     giveUpMs: 60_000,
   },
   serverEmpty: {
-    text: "the server holds no replica any more, and all streams are current elsewhere",
+    text: "the server has no replicas left and all streams are current on other servers",
     done: "server-empty",
     pollMs: 500,
     giveUpMs: 60_000,
   },
   offlineFlagged: {
-    text: "the meta leader calls every dead peer offline",
+    text: "the meta leader marks all lost peers as offline",
     done: "offline-flagged",
     pollMs: 2_000,
     giveUpMs: 240_000,
   },
   oneMetaLeader: {
-    text: "exactly one server claims to lead the meta group, and it hears from a quorum",
+    text: "there is exactly one meta leader and it has a quorum",
     done: "one-meta-leader",
     pollMs: 500,
     giveUpMs: 300_000,
   },
   backupProven: {
-    text: "the backup was read back and is proven complete",
+    text: "the backup has been read back and verified",
     done: "backup-proven",
     pollMs: 1_000,
     giveUpMs: 60_000,
   },
   // The deletion of an offline stream times out, but the servers still carry it out.
   streamGone: {
-    text: "STREAM.NAMES does not list the stream any more, whatever the server answered to the deletion",
+    text: "the stream is no longer listed by STREAM.NAMES",
     done: "stream-gone",
     pollMs: 500,
     giveUpMs: 30_000,
   },
   contentEqual: {
-    text: "every message, sequence and consumer is as in the backup",
+    text: "all messages, sequence numbers and consumers match the backup",
     done: "content-equal",
     pollMs: 1_000,
     giveUpMs: 60_000,
   },
-  person: { text: "a person confirms it", done: "person", pollMs: 5_000, giveUpMs: 3_600_000 },
+  person: { text: "confirmed by the operator", done: "person", pollMs: 5_000, giveUpMs: 3_600_000 },
 } as const satisfies Record<string, Verification>;
 
 /** Waiting is always safe. */
@@ -163,4 +165,4 @@ export const waitStep = (draft: Omit<StepDraft, "kind" | "safe">): PlanStep =>
   makeStep({ ...draft, kind: "wait", safe: true });
 
 /** The precondition of nearly every change. */
-export const oneMetaLeader = condition("one-meta-leader", "one server leads the meta group");
+export const oneMetaLeader = condition("one-meta-leader", "there is exactly one meta leader");

@@ -53,13 +53,13 @@ const nameOf = ({ name }: { readonly name: string }): string => name;
 /** What comes back and what stays, as far as counters tell. Pure. */
 export function mergeText({ key, name, health }: LostStream, backup: UsableBackup): string {
   if (isBucketName(name)) {
-    return `${key}: the bucket stays with what was written since, and gets back the keys that it lacks`;
+    return `${key}: missing keys will be restored, and newer writes will be kept`;
   }
   const [messages, consumers] = [health?.state?.messages ?? 0, health ? newConsumers(health, backup).length : 0];
   const staying = [
-    ...(messages > 0 ? [`the ${countText(messages, "message")} that it has now`] : []),
+    ...(messages > 0 ? [`${countText(messages, "existing message")}`] : []),
     ...(consumers > 0 ? [countText(consumers, "newer consumer")] : []),
   ];
-  const kept = staying.length > 0 ? `, and keeps ${staying.join(" and ")}` : "";
-  return `${key} gets back what it lacks of the backup's ${countText(backup.messages, "message")}${kept}`;
+  const kept = staying.length > 0 ? `, keeping ${staying.join(" and ")}` : "";
+  return `${key}: missing messages will be restored from a backup of ${countText(backup.messages, "message")}${kept}`;
 }

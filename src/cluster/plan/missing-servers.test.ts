@@ -36,14 +36,14 @@ describe("whether the plan proposes fewer replicas if a server is missing", () =
   it("CP-22: yes, if the stream can go on with those that it has", () => {
     const short = added({ ...dead, streams: [shortOfN3()] });
     assert.equal(short?.arguments.fewerWillDo, true);
-    assert.match(short?.why ?? "", /, or accept fewer replicas\.$/);
+    assert.match(short?.why ?? "", /, or accept fewer replicas\./);
     const accepted = { ...dead, words: { gone: ["n3"], withoutSpare: true } };
     assert.equal(added({ ...accepted, streams: [shortOfN3()] }), undefined);
   });
 
   it("CP-22: not for a stream without any replica", () => {
     assert.equal(added(lost)?.arguments.fewerWillDo, false);
-    assert.match(added(lost)?.why ?? "", /Add one\. Or restore elsewhere: pass --cluster .* --drop-placement/);
+    assert.match(added(lost)?.why ?? "", /To restore elsewhere instead, pass --cluster .* --drop-placement/);
     const accepted = { ...lost, words: { gone: ["n3"], withoutSpare: true } };
     assert.deepEqual(added(accepted)?.why, added(lost)?.why);
   });
@@ -51,6 +51,6 @@ describe("whether the plan proposes fewer replicas if a server is missing", () =
   it("CP-22: only for the stream that it helps, if two need the same server", () => {
     const both = added({ ...lost, streams: [tagged, ...(lost.streams ?? [])] });
     assert.equal(both?.arguments.fewerWillDo, true);
-    assert.match(both?.why ?? "", /, or accept fewer replicas of APP\/ORDERS\.$/);
+    assert.match(both?.why ?? "", /, or accept fewer replicas for APP\/ORDERS\./);
   });
 });

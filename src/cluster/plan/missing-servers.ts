@@ -1,10 +1,10 @@
 import { Flag } from "../../hints/flag.ts";
-import { groupDigits, shortCommaList } from "../../text/text.ts";
+import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
-import { candidates, heldBytes } from "./candidates.ts";
+import { anyServer, candidates, heldBytes } from "./candidates.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";
@@ -19,6 +19,8 @@ interface Need {
   /** Servers that these streams would fill up. */
   readonly cramped: Set<string>;
   readonly refusals: readonly string[];
+  /** What the new server must be like. */
+  readonly description: string;
   /** How many servers are missing. */
   servers: number;
 }
@@ -27,8 +29,10 @@ function crampedBlocker(servers: readonly string[], streams: string): Blocker {
   const names = servers.join(", ");
   return {
     code: "no-room",
-    text: `the meta leader would place a replica of ${streams} on ${names}, which has no room for it: it does not check what the stream holds`,
-    hint: `Add a server with room, give ${names} more storage, or free some there and restart it.`,
+    text:
+      `not enough disk space on ${names}, where the meta leader would place a replica of ${streams} without ` +
+      "checking its size",
+    hint: `Add a server with enough disk space, or increase the free storage on ${names} and restart it.`,
   };
 }
 
@@ -52,18 +56,19 @@ export class MissingServers {
   before(stream: StreamHealth, retained: readonly string[], count: number, goesOn: boolean): readonly string[] {
     const { key } = stream;
     this.#promise(key, heldBytes(stream), []);
-    const { names, cramped, need, refusals } = candidates(this.#view, stream, retained, this.#promised);
+    const { names, cramped, need, needId, refusals } = candidates(this.#view, stream, retained, this.#promised);
     if (names.length >= count) {
       this.#promise(key, heldBytes(stream), names.toSorted((a, b) => this.#free(b) - this.#free(a)).slice(0, count));
       return [];
     }
     if (goesOn && this.#view.request.words.withoutSpare && cramped.length === 0) return [];
-    const known = this.#needs.get(need) ?? {
+    const known = this.#needs.get(needId) ?? {
       streams: new Map(),
       waiting: new Set(),
       lost: new Set(),
       cramped: new Set(),
       refusals,
+      description: need,
       servers: 0,
     };
     known.servers = Math.max(known.servers, count - names.length);
@@ -71,8 +76,8 @@ export class MissingServers {
     if (!goesOn) known.waiting.add(key);
     if (stream.kind === "lost" || stream.kind === "unplaced") known.lost.add(key);
     for (const server of goesOn ? cramped : []) known.cramped.add(server);
-    this.#needs.set(need, known);
-    return [`add-node:${need}`];
+    this.#needs.set(needId, known);
+    return [`add-node:${needId}`];
   }
 
   /** Reserves room on these servers for the stream's replicas, and frees what was reserved for it before. */
@@ -96,34 +101,35 @@ export class MissingServers {
   }
 
   steps(): readonly PlanStep[] {
-    return [...this.#needs.entries()].map(([need, { streams, waiting, lost, cramped, refusals, servers }]) => {
-      const bytes = [...streams.values()].reduce((sum, one) => sum + one, 0);
-      const room =
-        bytes > 0
-          ? `, with room for the ${groupDigits(bytes)} bytes that ${streams.size === 1 ? "it holds" : "they hold"}`
-          : "";
-      const named = shortCommaList([...streams.keys()]);
-      const goOn = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
-      const [more, add] = servers > 1 ? [`${servers} more servers`, "Add them"] : ["one more server", "Add one"];
-      const accept =
-        goOn.length === 0
-          ? lost.size === streams.size
-            ? `${add}. Or restore elsewhere: pass ${Flag.cluster} to choose another cluster, or ${Flag.dropPlacement} to ignore placement tags.`
-            : `${add}, or change the placement.`
-          : `${add}, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${shortCommaList(goOn)}` : ""}.`;
-      return makeStep({
-        kind: "add-node",
-        id: need,
-        by: "operator",
-        why: `too few living servers can take a replica of ${named}. Needed: ${more} (${need}${room}). ${accept}`,
-        risk: "the meta group grows by one member, and its quorum may grow, too: remove the dead server right afterwards",
-        blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], named)],
-        verify: verifications.memberCurrent,
-        undo: "remove it again once nothing is on it",
-        evidence: refusals,
-        arguments: { fewerWillDo: goOn.length > 0 },
-      });
-    });
+    return [...this.#needs.entries()].map(
+      ([needId, { streams, waiting, lost, cramped, refusals, description, servers }]) => {
+        const bytes = [...streams.values()].reduce((sum, one) => sum + one, 0);
+        const room = bytes > 0 ? ` Required disk space: ${groupDigits(bytes)} bytes.` : "";
+        const named = shortCommaList([...streams.keys()]);
+        const goOn = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
+        const add = `Add ${countText(servers, "server")}${description === anyServer ? "" : ` ${description}`}`;
+        const accept =
+          goOn.length === 0
+            ? lost.size === streams.size
+              ? `${add}. To restore elsewhere instead, pass ${Flag.cluster} to choose another cluster or ` +
+                `${Flag.dropPlacement} to ignore placement tags.`
+              : `${add}, or change the stream placement.`
+            : `${add}, change the stream placement, or accept fewer ` +
+              `replicas${waiting.size > 0 ? ` for ${shortCommaList(goOn)}` : ""}.`;
+        return makeStep({
+          kind: "add-node",
+          id: needId,
+          by: "operator",
+          why: `not enough eligible servers for the replicas of ${named}. ${accept}${room}`,
+          risk: "adding a server may raise the meta group's quorum, so remove the lost server immediately afterwards",
+          blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], named)],
+          verify: verifications.memberCurrent,
+          undo: "drain the new server, then remove it",
+          evidence: refusals,
+          arguments: { fewerWillDo: goOn.length > 0 },
+        });
+      },
+    );
   }
 }
 
@@ -138,12 +144,17 @@ interface MemoryOfServer {
 /** Relight cannot know what was written to a server between its last probe and the server's death. */
 export function memoryOfServer(view: View, { name, lastSeen, aliveUntil }: ServerHealth): MemoryOfServer {
   if (lastSeen === null) {
-    return { young: false, text: `Relight never saw ${name} alive: only the accounts' own lists tell what was on it` };
+    return {
+      young: false,
+      text: `Relight has never seen ${name} online, so only the account stream lists show which streams it stored`,
+    };
   }
   const gapMs = Math.max(0, Date.parse(aliveUntil) - Date.parse(lastSeen));
   const young = gapMs <= view.request.thresholds.stuckMs;
-  const seen = `Relight last saw ${name} on ${lastSeen}`;
-  if (young) return { young, text: `${seen}, shortly before it fell silent` };
-  const missed = "Relight does not know what was written to it after that";
-  return { young, text: `${seen}, up to ${spanText(gapMs)} before it fell silent: ${missed}` };
+  const seen = `${name} was last seen at ${lastSeen}`;
+  if (young) return { young, text: `${seen}, shortly before it became unreachable` };
+  return {
+    young,
+    text: `${seen}, up to ${spanText(gapMs)} before it became unreachable, so any later writes are unknown`,
+  };
 }

@@ -29,7 +29,7 @@ export function missingStreams(view: View): readonly MissingStream[] {
   for (const [key, known] of view.memory) {
     if (known.owed == null || missing.has(key) || isRestored(known.owed, view.streamsByKey.get(key)?.seen ?? null))
       continue;
-    missing.set(key, { key, text: pendingText(known, known.owed), hint: "Run the command again." });
+    missing.set(key, { key, text: pendingText(known, known.owed), hint: "Rerun the command." });
   }
   for (const { key, text } of lessThanBackups(view)) {
     if (!missing.has(key)) missing.set(key, { key, text, hint: missingHint(key) });
@@ -38,4 +38,5 @@ export function missingStreams(view: View): readonly MissingStream[] {
 }
 
 export const missingHint = (key: string): string =>
-  `To restore it, run cluster apply with ${shellCommand`--restore ${key}`}. If it is right as it is now, use ${shellCommand`--accept ${key}`}.`;
+  `To restore the stream, run cluster apply with ${shellCommand`--restore ${key}`}. ` +
+  `To keep its current state, pass ${shellCommand`--accept ${key}`}.`;

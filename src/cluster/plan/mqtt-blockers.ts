@@ -10,7 +10,9 @@ import type { LostStream } from "./find-lost-streams.ts";
 export function mqttBlockers({ account, name, key, stub, health, cutOff }: LostStream): readonly Blocker[] | undefined {
   if (!isMqttStream(name) || !stub || !health?.leader || cutOff) return undefined;
   const command = shellCommand`relight restore latest ${account}/${mqttPattern} --if-exists merge`;
-  const text = "the streams of MQTT can only be replaced together, and its servers must restart";
-  const hint = `If that is done, pass ${shellCommand`--accept ${key}`}. Otherwise this prints the steps: ${command}`;
+  const text = "MQTT streams must be replaced together, which requires a server restart";
+  const hint =
+    `If the MQTT streams are already restored, pass ${shellCommand`--accept ${key}`}. ` +
+    `Otherwise, get the restore steps with: ${command}`;
   return [{ code: "mqtt", text, hint }];
 }

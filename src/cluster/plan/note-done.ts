@@ -120,7 +120,7 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
       return noteDone(ledger, step, at);
     case "delete-stub": {
       if (account === null || stream === null) return ledger;
-      const withPending = notePendingRestores(ledger, givesUp, "what was left of it was deleted", at);
+      const withPending = notePendingRestores(ledger, givesUp, "the leftover stream was deleted", at);
       const key = streamKey(account, stream);
       // A person chose between two streams of this name. The backups of the other one show no loss any more.
       const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;

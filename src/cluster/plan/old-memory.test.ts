@@ -44,7 +44,7 @@ describe("a plan with an old ledger", () => {
       backups: [backup("ONE")],
     });
     const said =
-      /Relight last saw n3 on 2025-12-29T12:00:00.000Z, up to 3 days before it fell silent: Relight does not know what was written/;
+      /n3 was last seen at 2025-12-29T12:00:00.000Z, up to 3 days before it became unreachable, so any later writes are unknown/;
     assert.match(stepOf(old, "peer-remove:n3").evidence[0] ?? "", said);
     assert.ok(
       planOf(old).notes.some((note) => said.test(note)),
@@ -52,11 +52,11 @@ describe("a plan with an old ledger", () => {
     );
     assert.deepEqual([stepOf(old, "peer-remove:n3").state, stepOf(old, "peer-remove:n3").safe], ["ready", false]);
     // Where the leader has never heard it, it may have lived until somebody missed it.
-    assert.match(stepOf(forgotten(null), "peer-remove:n3").evidence[0] ?? "", /Relight last saw/);
+    assert.match(stepOf(forgotten(null), "peer-remove:n3").evidence[0] ?? "", /was last seen at/);
     const never = forgotten(30_000, { ledger: (ledger) => ledger });
-    assert.match(stepOf(never, "peer-remove:n3").evidence[0] ?? "", /^Relight never saw n3 alive/);
+    assert.match(stepOf(never, "peer-remove:n3").evidence[0] ?? "", /^Relight has never seen n3 online/);
     const young = forgotten(30_000, { server: {}, ledger: rememberingServer("n3", 60_000, null) });
-    assert.ok(!planOf(young).notes.some((note) => /last saw/.test(note)));
+    assert.ok(!planOf(young).notes.some((note) => /last seen/.test(note)));
   });
 
   it("CP-17: an R1 stream that is not where the ledger has it may be on the dead server", () => {
@@ -88,7 +88,7 @@ describe("a plan with an old ledger", () => {
     assert.deepEqual(codes(forgotten(30_000, given)), ["inventory-unseen"]);
     assert.match(
       stepOf(forgotten(30_000, given), "peer-remove:n3").blockers[0]?.text ?? "",
-      /account OTHER: .* up to 3 days before/,
+      /account OTHER .* up to 3 days before/,
     );
     assert.deepEqual(codes(forgotten(30_000, { ...given, words: { gone: ["n3"], released: ["OTHER/*"] } })), []);
     const young = (ledger: Ledger): Ledger => rememberingServer("n3", 60_000, null)(ledger);

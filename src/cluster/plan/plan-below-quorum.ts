@@ -29,10 +29,12 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
   const target = { account: stream.account, stream: stream.name };
   const waiting = stream.dead.filter((name) => view.servers.get(name)?.kind !== "gone");
   if (waiting.length > 0) {
-    const text = `${key} is below its quorum, and ${waiting.join(", ")} may still come back`;
+    const text = `${key} has lost quorum, and ${waiting.join(", ")} may still rejoin`;
     return {
       steps: [],
-      blockers: [{ code: "may-come-back", text, hint: `Start it, or pass ${Flag.gone} if it will not come back.` }],
+      blockers: [
+        { code: "may-come-back", text, hint: `Restart the server, or pass ${Flag.gone} if it is permanently lost.` },
+      ],
     };
   }
   const without = emptied(stream);
@@ -54,11 +56,11 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
         kind: "peer-remove",
         id: `${key}>${server}`,
         target: { ...target, server, peer: view.servers.get(server)?.peer ?? null },
-        why: `${server} came back with an empty replica of ${key}, which could replace the data that ${has} still has`,
-        risk: `until ${key} has its replicas again, ${has} has the only copy`,
+        why: `${server} rejoined with an empty replica of ${key}, which could overwrite the data on ${has}`,
+        risk: `${has} will have the only copy of ${key} until its replicas are recreated`,
         precondition: [
           oneMetaLeader,
-          condition("survivor-has-data", `${has} ends at ${furthest}, and ${server} holds nothing`),
+          condition("survivor-has-data", `${has} is at sequence ${furthest} and ${server} is empty`),
         ],
         after: steps.map(({ id }) => id),
         verify: verifications.peerDropped,
@@ -80,7 +82,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
       waitStep({
         id: `offline:${key}`,
         target,
-        why: `the cluster does not call ${unflagged.join(", ")} offline yet: if ${key} is scaled down now, it may keep a dead peer`,
+        why: `scaling down ${key} could keep a lost peer until the cluster marks ${unflagged.join(", ")} as offline`,
         verify: verifications.offlineFlagged,
         until: new Date(Date.parse(since) + rules.offlineAfterMs).toISOString(),
       }),
@@ -91,16 +93,18 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
       kind: "scale-down",
       id: key,
       target,
-      why: `${key} has ${stream.alive.length} of ${stream.group?.length} replicas left and cannot elect a leader; scaled down to one replica, it can`,
-      risk: `until it is scaled up again, ${stream.alive.join(", ")} has the only copy`,
+      why:
+        `${key} has ${stream.alive.length} of ${stream.group?.length} replicas online and must be scaled down to 1 ` +
+        "replica to elect a leader",
+      risk: `${stream.alive.join(", ")} will have the only copy until the stream is scaled up again`,
       precondition: [
         oneMetaLeader,
-        condition("offline-flagged", `${stream.dead.join(", ")} is flagged offline`),
-        condition("survivor-has-data", `the replica that is left ends at ${furthest ?? "?"}`),
+        condition("offline-flagged", `the cluster has marked ${stream.dead.join(", ")} as offline`),
+        condition("survivor-has-data", `the surviving replica is at sequence ${furthest ?? "?"}`),
       ],
       after: [...starting.map((name) => `wait:starting:${name}`), ...steps.map(({ id }) => id)],
       verify: verifications.survivorLeads,
-      undo: `scale it up to ${stream.wanted} again`,
+      undo: `scale the stream back up to ${stream.wanted} replicas`,
       blockers,
       arguments: { replicas: 1, lastSeq: furthest },
     }),

@@ -183,7 +183,7 @@ const rows: readonly PlanRow[] = [
       server: { n2: { jetstream: emptied } },
       meta: {
         leader: null,
-        whyNoLeader: "no server that answers knows a leader",
+        whyNoLeader: "no reachable server reports a leader",
         peers: { unseen: "not-told" },
         claims: [
           { server: "n1", leader: null, size: 3 },
@@ -342,7 +342,7 @@ describe("the plan of a cluster", () => {
     const five = planOf({ servers: ["n1", "n2", "!n3", "!n4", "!n5"], words: { gone: ["n3", "n4", "n5"] } });
     const rescue = five.steps.find(({ kind }) => kind === "meta-rescue");
     assert.equal(rescue?.arguments.quorumNeeded, 2);
-    assert.match(rescue?.risk ?? "", /splits the cluster in two/);
+    assert.match(rescue?.risk ?? "", /split brain/);
     assert.equal(rescue?.safe, false);
   });
 
@@ -362,11 +362,11 @@ describe("the plan of a cluster", () => {
 
   it("says how a removed server may come back, and how the server version behaves", () => {
     const made = planOf({ version: "2.12.4", servers: ["n1", "n2", "!n3", "n4"], words: { gone: ["n3"] } });
-    assert.match(made.notes.join("\n"), /only with an empty store directory/);
-    assert.match(made.notes.join("\n"), /remove all dead servers/);
+    assert.match(made.notes.join("\n"), /only rejoin with an empty store directory/);
+    assert.match(made.notes.join("\n"), /Remove all lost servers/);
     assert.match(
       planOf({ version: "2.10.27", servers: ["n1", "n2", "!n3", "n4"], words: { gone: ["n3"] } }).notes.join("\n"),
-      /Only a new probe/,
+      /before it is committed/,
     );
   });
 });

@@ -44,9 +44,8 @@ function stepsOf(view: View): readonly PlanStep[] {
       holdStep("sight", [
         {
           code: "no-sight",
-          text: "Relight cannot see the servers' own answers, so it cannot plan anything",
-          hint:
-            sightHints[clusterState.later.sight.system.unseen] ?? "No server answered. Look again in half a minute.",
+          text: "the servers could not be queried, so no plan can be created",
+          hint: sightHints[clusterState.later.sight.system.unseen] ?? "No server responded. Retry in 30 seconds.",
         },
       ]),
     ];
@@ -56,8 +55,10 @@ function stepsOf(view: View): readonly PlanStep[] {
     const back = serversOfKind(view, "alive", "starting", "disabled").filter(({ removedAt }) => removedAt !== null);
     const hint =
       back.length > 0
-        ? `Stop ${back.map(({ name }) => name).join(", ")}. A removed server may return only with an empty store directory.`
-        : "Repair the network, or wait: a leader that was cut off claims to lead for up to 24 s. Do not remove or rescue anything.";
+        ? `Stop ${back.map(({ name }) => name).join(", ")}. ` +
+          "A removed server may only rejoin with an empty store directory."
+        : "Fix the network, or wait up to 24 s for the isolated leader to step down. " +
+          "Do not remove servers or run a meta rescue.";
     return [
       holdStep(
         "partition",
@@ -87,16 +88,16 @@ function unopenedSteps({ request }: View): readonly PlanStep[] {
     .map(({ account, reason, hint }) =>
       ask(
         `account ${account}`,
-        `Relight cannot open account ${account}, so it cannot recover its streams: ${reason}`,
+        `failed to connect to account ${account}, so its streams cannot be recovered: ${reason}`,
         hint,
       ),
     );
 }
 
 const sightHints: Partial<Record<UnknownReason, string>> = {
-  "no-system-credential": `Give a credential of the system account (${Flag.systemCreds}, ${Flag.systemUser}, ...).`,
-  refused: "This credential belongs to another account. Give one of the system account.",
-  forbidden: "Allow this user to publish to $SYS.REQ.SERVER.>",
+  "no-system-credential": `Pass system account credentials (${Flag.systemCreds}, ${Flag.systemUser}, ...).`,
+  refused: "Pass credentials for the system account. The current credentials belong to a different account.",
+  forbidden: "Grant this user publish permission on $SYS.REQ.SERVER.>",
 };
 
 function outlookOf(view: View, steps: readonly PlanStep[]): Outlook {
@@ -109,29 +110,29 @@ function outlookOf(view: View, steps: readonly PlanStep[]): Outlook {
 /** Streams with fewer replicas, as the operator accepted, need no step. The summary still names them. */
 function wholeSummary(view: View): string {
   const short = fewerReplicas(view);
-  return short === null ? "Nothing to do." : `Nothing to do; ${short}.`;
+  return short === null ? "Nothing to do." : `Nothing to do, but ${short}.`;
 }
 
 function summaryOf(outlook: Outlook, steps: readonly PlanStep[]): string {
   const person = steps.filter(({ by, blockers }) => by === "operator" || blockers.length > 0).length;
   const rest =
     person > 0 && steps.length > 1
-      ? ` ${person} of ${steps.length} steps ${person === 1 ? "needs" : "need"} a person.`
+      ? ` ${person} of ${steps.length} steps ${person === 1 ? "requires" : "require"} manual action.`
       : "";
   const first = steps.findIndex(({ state, by }) => state === "ready" && by === "relight") + 1;
   switch (outlook) {
     case "whole":
       return "Nothing to do.";
     case "hold":
-      return `Nothing may be done: ${steps[0]?.why}.`;
+      return `It is not safe to make changes: ${steps[0]?.why}.`;
     case "act":
       return steps.length === 1
-        ? "1 step, which can be done now."
-        : `${steps.length} steps, ${first === 1 ? "the first" : `step ${first}`} can be done now.${rest}`;
+        ? "1 step, ready to run."
+        : `${steps.length} steps. Step ${first} is ready to run.${rest}`;
     case "wait":
-      return `Relight can only wait.${rest}`;
+      return `Waiting for the cluster. No step can run yet.${rest}`;
     case "blocked":
-      return `Relight cannot go on without a person.${rest}`;
+      return `Recovery is blocked until you take action.${rest}`;
   }
 }
 
@@ -141,35 +142,36 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
   if (toRemove.length > 0) {
     const gone = toRemove.map(({ name }) => name);
     notes.push(
-      `Before the removal, make sure that ${gone.join(", ")} cannot start again, and copy each store directory elsewhere. A ` +
-        "removed server may return only with an empty store directory.",
+      `Before removing ${gone.join(", ")}, prevent any restart and save a copy of each store directory. ` +
+        "A removed server may only rejoin with an empty store directory.",
     );
     for (const server of toRemove) {
       const { young, text } = memoryOfServer(view, server);
-      if (!young) notes.push(`${text}. A backup may cover what Relight knows and still lack later messages.`);
+      if (!young) notes.push(`${text}. The backups may be missing those messages.`);
     }
     if (view.rules.mayPickOfflinePeer) {
-      notes.push("This server version may place new replicas on offline servers. So remove all dead servers.");
+      notes.push("This nats-server version may place new replicas on offline servers. Remove all lost servers.");
     }
     if (!view.rules.removeAnswersAfterCommit) {
       notes.push(
-        "This server version confirms a removal before the cluster has agreed to it. Only a new probe shows that it was done.",
+        "This nats-server version acknowledges a server removal before it is committed. " +
+          "Check the cluster status to confirm the removal.",
       );
     }
   }
   const alone = standaloneServer(view);
-  if (alone !== null) notes.push(`${alone} is a standalone server: it has no meta group and no replicas to recover.`);
+  if (alone !== null) notes.push(`${alone} is a standalone server, so there is no meta group or replica to recover.`);
   const { drain } = view.request.words;
   if (drain.length > 0 && !steps.some(({ kind }) => kind === "evacuate" || kind === "move" || kind === "ask")) {
-    notes.push(`Relight empties ${drain.join(", ")} only when nothing else is left to do.`);
+    notes.push(`${drain.join(", ")} will be drained after all other steps are complete.`);
   }
   const unknown = onlyInBackups(view);
   if (unknown.length > 0) {
     const { sight } = view.request.clusterState.later;
     const account = view.backups.get(unknown[0] ?? "")?.[0]?.account ?? knownOr(sight.account, "ACCOUNT");
     notes.push(
-      `The backups contain streams that neither the cluster nor the ledger knows: ${shortNameList(unknown)}. ` +
-        `To restore one: ${shellCommand`--restore ${account}/${unknown[0]}`}.`,
+      `These streams exist only in backups: ${shortNameList(unknown)}. ` +
+        `To restore a stream, pass its name, for example ${shellCommand`--restore ${account}/${unknown[0]}`}.`,
     );
   }
   notes.push(...unneededRestores(view, steps), ...consumerRiskNotes(view));
@@ -178,12 +180,14 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
     .filter((name) => isLeftToRepository(view, name));
   if (unread.length > 0 && steps.length > 0) {
     notes.push(
-      `Relight has no credential of ${shortNameList(unread)}, so it relies on the repository and makes no fresher backups there.`,
+      `No credentials for ${unread.length === 1 ? "account" : "accounts"} ${shortNameList(unread)}. ` +
+        "The existing backups in the repository will be used, and no new backups will be taken.",
     );
   }
   if (!view.inventoryComplete) {
     notes.push(
-      "Relight does not know the streams of every account. This plan cannot show an R1 stream that such an account has lost.",
+      "The streams of some accounts could not be listed. " +
+        "Lost R1 streams in these accounts may be missing from this plan.",
     );
   }
   return notes;
@@ -197,16 +201,25 @@ function unneededRestores({ request, streamsByKey, backups }: View, steps: reado
     .map((key) => {
       const [backup] = backups.get(key.slice(key.indexOf("/") + 1)) ?? [];
       const lastSeq = streamsByKey.get(key)?.state?.lastSeq;
-      if (backup === undefined) return `You asked to restore ${key}, but no backup at hand has it.`;
-      const taken = `the backup of ${timeText(backup.takenAt)}`;
-      if (lastSeq === undefined) return `You asked to restore ${key}, but it does not answer yet.`;
+      if (backup === undefined) return `Cannot restore ${key}: no backup found.`;
+      const taken = `the backup from ${timeText(backup.takenAt)}`;
+      if (lastSeq === undefined) return `Cannot restore ${key} yet: the stream did not respond.`;
       if (lastSeq < backup.lastSeq)
-        return `Relight does not restore ${key}: it was accepted with less than ${taken} has. To get that back, use relight undo.`;
+        return (
+          `Skipping ${key}: its data loss was already accepted. ` +
+          `To restore the missing messages from ${taken}, use relight undo.`
+        );
       const purged =
         (streamsByKey.get(key)?.state?.firstSeq ?? 0) > (backup.trace?.firstSeq ?? Number.POSITIVE_INFINITY);
       if (purged)
-        return `Relight does not restore ${key}: the stream goes on from ${taken}. If it was purged, use relight undo.`;
-      return `Relight does not restore ${key}: the stream already has everything in ${taken}. To go back to it anyway, restore it with ${Flag.ifExists} replace.`;
+        return (
+          `Skipping ${key}: the stream is up to date with ${taken}, but older messages were removed. ` +
+          "To restore purged messages, use relight undo."
+        );
+      return (
+        `Skipping ${key}: the stream already contains all messages in ${taken}. ` +
+        `To roll back anyway, restore the stream with ${Flag.ifExists} replace.`
+      );
     });
 }
 
@@ -236,7 +249,8 @@ function planStandalone(view: View, server: string): readonly PlanStep[] {
       ask(
         `alone:${account}/${stream}${consumer === null ? "" : `/${consumer}`}`,
         text,
-        `${server} is a standalone server. Bring its disk back, or restore the stream from a backup (relight stream restore).`,
+        `${server} is a standalone server. Reattach its original disk, or restore the stream from a backup ` +
+          "(relight stream restore).",
         { target: { account, stream } },
       ),
     );

@@ -53,8 +53,9 @@ export function planConsumers(view: View): readonly PlanStep[] {
         steps.push(
           ask(
             `consumer:${id}`,
-            `consumer ${id} has no leader, even after a step-down, although ${nameList(alive)} answer`,
-            `Check that they can reach each other. If they can: ${consumerHint(view, floor)}`,
+            `consumer ${id} still has no leader after a step-down, although its peers ` +
+              `(${alive.join(", ")}) are online`,
+            `Check the network between the consumer's peers first. ${consumerHint(view, floor)}`,
             { target },
           ),
         );
@@ -66,11 +67,11 @@ export function planConsumers(view: View): readonly PlanStep[] {
             kind: "step-down",
             id,
             target,
-            why: `consumer ${id} has no leader and delivers nothing`,
-            risk: "messages in flight are delivered again",
+            why: `consumer ${id} has no leader and is not delivering messages`,
+            risk: "in-flight messages will be redelivered",
             precondition: [oneMetaLeader],
             verify: verifications.leaderStable,
-            undo: "none is needed",
+            undo: "not required",
           }),
         );
         continue;
@@ -81,7 +82,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
       steps.push(
         ask(
           `consumer:${id}`,
-          `consumer ${id} has no leader, and its peers ${peers.join(", ")} cannot elect one`,
+          `the peers of consumer ${id} (${peers.join(", ")}) cannot elect a leader`,
           consumerHint(view, floor),
           { target },
         ),
@@ -97,7 +98,9 @@ export function planConsumers(view: View): readonly PlanStep[] {
       ask(
         `consumer:${account}/${stream} > ${consumer}`,
         text,
-        `If messages must not be delivered twice, create it again with opt_start_seq ${floor === null ? "?" : floor + 1}. Then pass ${shellCommand`--accept ${account}/${stream}`}, also if the consumer is right as it is.`,
+        "To avoid duplicate deliveries, recreate the consumer with opt_start_seq " +
+          `${floor === null ? "set after the last acknowledged message" : floor + 1}. ` +
+          `Whether or not you recreate it, pass ${shellCommand`--accept ${account}/${stream}`} to continue.`,
         { target: { account, stream, consumer } },
       ),
     );
@@ -110,10 +113,13 @@ export function planConsumers(view: View): readonly PlanStep[] {
  * from what one of its servers has. 2.15 does not answer such a request while the consumer has no leader.
  */
 function consumerHint(view: View, floor: number | null): string {
-  const recreate = `create it again with opt_start_seq ${floor === null ? "after the last acknowledged message" : floor + 1}.`;
+  const recreate =
+    "recreate the consumer with opt_start_seq " +
+    `${floor === null ? "set after the last acknowledged message" : floor + 1}.`;
   return view.rules.evictsDeadPeers
-    ? `Delete it and ${recreate}`
-    : `Set its num_replicas to 1 and back. If that does not help, delete it and ${recreate}`;
+    ? `Delete and ${recreate}`
+    : "Set the consumer's num_replicas to 1, then back to its original value. " +
+        `If there is still no leader, delete and ${recreate}`;
 }
 
 /**
@@ -132,9 +138,11 @@ function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsum
   const target = { account: stream.account, stream: stream.name, consumer: consumer.name };
   const since = stream.remembered?.consumers.find(({ name }) => name === consumer.name)?.behindSince ?? now;
   const until = Date.parse(since) + thresholds.stuckMs;
-  const why = `the ${behind.length === 1 ? "replica" : "replicas"} of consumer ${id} on ${nameList(behind)} ${behind.length === 1 ? "has" : "have"} been behind the leader since ${since}`;
+  const why = `consumer ${id} has been lagging on ${nameList(behind)} since ${since}`;
   if (until <= Date.parse(now)) {
-    const hint = `Restart ${nameList(behind)}. If that does not help, set the consumer's num_replicas to 1 and back.`;
+    const hint =
+      `Restart ${nameList(behind)}. If the lag persists, set the consumer's num_replicas to 1, then back to its ` +
+      "original value.";
     return [ask(`behind:${id}`, why, hint, { target })];
   }
   const verify = verifications.replicasCurrent;
@@ -164,8 +172,9 @@ export function planPendingConsumers(view: View): readonly PlanStep[] {
       .map(({ name, ackFloor }) =>
         ask(
           `consumer:${key} > ${name}`,
-          `consumer ${key} > ${name} had acknowledged up to ${ackFloor ?? "?"}, but the restored stream lacks it`,
-          `Create it again${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. If nobody needs it, pass ${shellCommand`--accept ${key}`}.`,
+          `consumer ${key} > ${name} (ack floor: ${ackFloor ?? "unknown"}) is missing from the restored stream`,
+          `Recreate the consumer${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. ` +
+            `If it is no longer needed, pass ${shellCommand`--accept ${key}`}.`,
           { target: { account, stream, consumer: name } },
         ),
       );

@@ -68,7 +68,7 @@ describe("the plan that empties living servers", () => {
   it("CP-70: calls a server empty only when it has no replica", () => {
     const stopOf = (server: string): string =>
       stepOf({ servers: [...three, "n4"], words: { drain: [server] }, streams: [whole()] }, `ask:stop:${server}`).why;
-    assert.match(stopOf("n3"), /^n3 still has replicas, so keep it running\. Once it is empty, stop it/);
-    assert.match(stopOf("n4"), /^n4 is empty: stop it/);
+    assert.match(stopOf("n3"), /^n3 still has replicas and must keep running\. When it is drained, stop the server/);
+    assert.match(stopOf("n4"), /^n4 is drained\. Now stop the server/);
   });
 });

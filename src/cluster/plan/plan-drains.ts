@@ -17,8 +17,8 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
   for (const word of view.request.words.drain) {
     const server = [...view.servers.values()].find(({ name, peer }) => name === word || peer === word);
     if (server?.kind !== "alive" || !server.member) {
-      const why = `${Flag.drain} names ${word}, which is not a running member of the cluster`;
-      steps.push(ask(`drain:${word}`, why, "Only a running server can give its replicas to others."));
+      const why = `${Flag.drain}: ${word} is not a running member of the cluster`;
+      steps.push(ask(`drain:${word}`, why, "Specify a running server. An offline server cannot be drained."));
       continue;
     }
     const { name, peer } = server;
@@ -26,9 +26,9 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
     const on = view.streams.filter(({ group }) => group?.includes(name));
     const precondition = [
       oneMetaLeader,
-      condition("server-answers", `${name} answers`),
-      condition("no-change-in-flight", "no stream is moving"),
-      condition("candidates", "living servers can take all that is on it"),
+      condition("server-answers", `${name} is online`),
+      condition("no-change-in-flight", "no stream move is in progress"),
+      condition("candidates", `other running servers can host all replicas from ${name}`),
     ];
     const needs = on.flatMap((stream) => missingServers.before(stream, stream.group ?? [], 1, false));
     if (on.length > 0 && view.rules.evacuate) {
@@ -37,12 +37,14 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
           kind: "evacuate",
           id: name,
           target,
-          why: `${name} is to be replaced: everything on it moves to other servers, R1 streams with their messages`,
-          risk: "load, and some seconds without a leader for the streams that it leads",
+          why:
+            `${name} is being drained, so all its replicas will move to other servers, including R1 streams and ` +
+            "their messages",
+          risk: "additional load, and streams led by this server will have no leader for a few seconds",
           precondition,
           after: [...previous, ...needs],
           verify: verifications.serverEmpty,
-          undo: "cancel the moves that still run",
+          undo: "cancel any moves still in progress",
         }),
       );
       previous = [`evacuate:${name}`];
@@ -53,14 +55,14 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
         kind: "move",
         id: `${stream.key} off ${name}`,
         target: { ...target, account: stream.account, stream: stream.name },
-        why: `${name} is to be replaced, and ${stream.key} is on it`,
+        why: `${name} is being drained and has a replica of ${stream.key}`,
         // The server ends a move as soon as a quorum of the new group has everything. The old members are a quorum
         // already.
-        risk: `load${replicaRisk(stream.wanted)}; one stream is moved at a time${consumerRisk(view, stream.wanted)}`,
+        risk: `additional load, one stream at a time${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
         precondition,
         after: [...previous, ...missingServers.before(stream, stream.group ?? [], 1, false)],
         verify: verifications.replicasCurrent,
-        undo: "cancel the move while it runs",
+        undo: "cancel the move before it completes",
         arguments: { preferred },
       });
       steps.push(step);
@@ -69,21 +71,25 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
     const wait = waitStep({
       id: `empty:${name}`,
       target,
-      why: `${name} must be empty before it is stopped`,
+      why: `${name} must be fully drained before it is stopped`,
       after: [...previous],
       verify: verifications.serverEmpty,
     });
     if (on.length > 0) steps.push(wait);
     // This step is also shown while the steps before it are blocked, or not yet done.
     const when =
-      on.length > 0 ? `${name} still has replicas, so keep it running. Once it is empty,` : `${name} is empty:`;
+      on.length > 0
+        ? `${name} still has replicas and must keep running. When it is drained,`
+        : `${name} is drained. Now`;
     const stop = makeStep({
       kind: "ask",
       id: `stop:${name}`,
       target,
       by: "operator",
-      why: `${when} stop it for good, then pass ${shellCommand`--gone ${name}`} to remove it from the meta group`,
-      risk: "it must not come back under its name, nor with its old store directory",
+      why:
+        `${when} stop the server permanently and pass ${shellCommand`--gone ${name}`} to remove it from the meta ` +
+        "group",
+      risk: "the server must not rejoin with its old name or its old store directory",
       after: on.length > 0 ? [wait.id] : [...previous],
       verify: verifications.person,
     });

@@ -294,11 +294,11 @@ describe("the plan for troubles without a dead server", () => {
     const why = (situation: Partial<Situation>): string =>
       stepOf({ servers: three, ...situation }, "wait:starting:n3").why;
     const errors = ["JetStream is not current with the meta leader"];
-    assert.match(why({ server: { n3: { health: { ok: false, errors } } } }), /not ready yet; .* half an hour/);
+    assert.match(why({ server: { n3: { health: { ok: false, errors } } } }), /not ready yet .* 30 minutes/);
     const earlier: Situation["earlier"] = (probe) => ({
       ...probe,
       servers: probe.servers.filter(({ name }) => name !== "n3"),
     });
-    assert.match(why({ earlier }), /just begun to answer .* healthy; Relight looks once more/);
+    assert.match(why({ earlier }), /just came online .* healthy, pending a second probe/);
   });
 });

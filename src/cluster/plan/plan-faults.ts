@@ -25,8 +25,8 @@ export function planFaults(view: View): readonly PlanStep[] {
         id: `starting:${name}`,
         target: { server: name, peer },
         why: well
-          ? `${name} has just begun to answer and says that it is healthy; Relight looks once more`
-          : `${name} answers, but it is not ready yet; reading a large store can take half an hour`,
+          ? `${name} just came online and reports healthy, pending a second probe`
+          : `${name} is online but not ready yet (loading a large store can take 30 minutes)`,
         verify: verifications.memberCurrent,
         waiting: true,
       }),
@@ -37,10 +37,10 @@ export function planFaults(view: View): readonly PlanStep[] {
     if (!member && removedAt === null) continue;
     const hint =
       removedAt === null
-        ? "Free or repair its storage, then restart it. Do not remove it from the cluster."
-        : `It was removed. ${removedHint}`;
+        ? "Free up or repair the server's storage, then restart the server. Do not remove it from the cluster."
+        : removedHint;
     steps.push(
-      ask(`disabled:${name}`, `${name} answers, but its JetStream is off`, hint, { target: { server: name, peer } }),
+      ask(`disabled:${name}`, `${name} is online, but JetStream is disabled`, hint, { target: { server: name, peer } }),
     );
   }
   for (const server of serversOfKind(view, "alive")) {
@@ -60,15 +60,17 @@ export function planFaults(view: View): readonly PlanStep[] {
  */
 function returned(view: View, { name, peer }: ServerHealth, removedAt: string): PlanStep {
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
-  const why = `${name} was removed on ${removedAt} and came back under its old name, but it is not a member`;
+  const why = `${name} was removed at ${removedAt} and is running again under the same name, but is not a member`;
   if (until <= view.request.now) {
     return ask(`returned:${name}`, why, removedHint, { target: { server: name, peer } });
   }
   return waitStep({
     id: `returned:${name}`,
     target: { server: name, peer },
-    why: `${why}; this server version keeps it out for ${view.rules.keepsRemovedOutMs / 60_000} minutes, until ${until}`,
-    risk: "replicas that are placed on it in the meantime are empty",
+    why:
+      `${why}. This nats-server version blocks rejoining for ${view.rules.keepsRemovedOutMs / 60_000} minutes ` +
+      `(until ${until})`,
+    risk: "replicas placed on this server before it rejoins will be empty",
     verify: verifications.memberCurrent,
     until,
   });
@@ -87,11 +89,14 @@ function unplaced(view: View, { key, account, name, movedFrom }: StreamHealth): 
   const silent = away.map((server) => server.name).join(", ");
   const hint =
     away.length > 0
-      ? `It may be on ${silent}. Start that server with its disk, or pass ${Flag.gone} if it will not come back.`
+      ? `The stream may be on ${silent}. Restart the server with its disk, or pass ${Flag.gone} if the server is ` +
+        "permanently lost."
       : movedFrom.length > 0
-        ? `It was last seen on ${movedFrom.join(", ")}. Read the log there: the data may still be on that disk.`
-        : "Give a credential of its account, and look at its configuration. Delete the stream if nobody needs it.";
-  const text = `${key} does not answer, and no server ${away.length > 0 ? "that answers " : ""}holds it`;
+        ? `Check the server log on ${movedFrom.join(", ")}, where the stream was last seen. ` +
+          "The data may still be on disk."
+        : `Pass credentials for account ${account} and check the stream's configuration. ` +
+          "Delete the stream if it is no longer needed.";
+  const text = `${key} did not respond and was not found on any ${away.length > 0 ? "reachable " : ""}server`;
   return [ask(`unplaced:${key}`, text, hint, { target: { account, stream: name } })];
 }
 
@@ -110,7 +115,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
     new Date(Date.parse(since ?? now) + ms).toISOString();
 
   const waitForLeader = (where: string): PlanStep => {
-    const why = `${key} ${where}, which answers but does not serve the stream yet`;
+    const why = `${key} ${where}, which is online but not serving the stream yet`;
     return waitStep({ id: `leader:${key}`, target, why, verify: verifications.leaderStable, waiting: true });
   };
   if (stream.kind === "unplaced") {
@@ -122,8 +127,9 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
     return [
       ask(
         `diverged:${key}`,
-        `the replicas of ${key} differ: ${stream.divergence.join("; ")}`,
-        `Read every replica, and get the steps of the repair, with: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
+        `the replicas of ${key} have diverged: ${stream.divergence.join("; ")}`,
+        "Compare all replicas and show the repair steps: " +
+          `${shellCommand`relight cluster verify --deep --stream ${key}`}`,
         { target, evidence: stream.divergence },
       ),
     ];
@@ -137,7 +143,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
         waitStep({
           id: `move:${key}`,
           target,
-          why: `${key} is being moved; other changes of its group must wait`,
+          why: `${key} is being moved, which must finish before any other peer change`,
           verify: verifications.replicasCurrent,
           until: stuckAt,
           evidence: stream.seen?.desired ? [stream.seen.desired.description] : [],
@@ -149,11 +155,11 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
         kind: "cancel-move",
         id: key,
         target,
-        why: `${key} has been moving since ${remembered?.movingSince}, and the move does not end`,
-        risk: "the new replicas are given up; those that have the data stay",
+        why: `the move of ${key} started at ${remembered?.movingSince} and has not finished`,
+        risk: "the new replicas will be discarded, and the original replicas will be kept",
         precondition: [oneMetaLeader],
         verify: verifications.replicasCurrent,
-        undo: "move it again",
+        undo: "start the move again",
       }),
     ];
   }
@@ -167,9 +173,10 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
     return [
       ask(
         `full:${key}`,
-        `the replica of ${key} on ${full} is behind and cannot catch up: the server has no storage left`,
-        `Give ${full} more storage, or free some, and restart it. If another server has room, you can replace the replica ` +
-          `instead: ${shellCommand`relight stream cluster peer-remove ${stream.name} ${full}`}`,
+        `the replica of ${key} on ${full} cannot catch up because the server's storage is full`,
+        `Increase the free storage on ${full}, then restart the server. ` +
+          "If another server has enough disk space, you can replace the replica instead: " +
+          `${shellCommand`relight stream cluster peer-remove ${stream.name} ${full}`}`,
         { target },
       ),
     ];
@@ -179,11 +186,11 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
       waitStep({
         id: `catch-up:${key}`,
         target,
-        why: `the ${names.length === 1 ? "replica" : "replicas"} of ${key} on ${nameList(names)} must catch up`,
+        why: `${key} is still catching up on ${nameList(names)}`,
         verify: verifications.replicasCurrent,
         until: later(remembered?.behindSince, thresholds.stuckMs),
         evidence: behind.flatMap(({ name, standing }) =>
-          "unseen" in standing ? [] : [`${name} is ${standing.lag} entries behind`],
+          "unseen" in standing ? [] : [`${name} is ${standing.lag} Raft entries behind`],
         ),
       }),
     ];
@@ -191,9 +198,9 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   return [
     ask(
       `behind:${key}`,
-      `the ${names.length === 1 ? "replica" : "replicas"} of ${key} on ${nameList(names)} ${names.length === 1 ? "has" : "have"} been behind since ${remembered?.behindSince}`,
-      "Back up the stream. If another server can take the replica, remove that peer from the stream. Otherwise stop the server, " +
-        "delete this replica from its disk, and start the server again.",
+      `${key} has been lagging on ${nameList(names)} since ${remembered?.behindSince}`,
+      "Back up the stream. If a spare server is available, remove the lagging peer from the stream. " +
+        "Otherwise, stop the lagging server, delete the replica from its disk, and restart the server.",
       { target, evidence: names.flatMap((name) => roomOf(view, name)) },
     ),
   ];
@@ -205,7 +212,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
 function roomOf(view: View, name: string): readonly string[] {
   const seen = view.servers.get(name)?.seen;
   const jetstream = seen ? knownOr(seen.jetstream, null) : null;
-  return jetstream === null ? [] : [`${name} has room for ${jetstream.freeStorage} more bytes of streams on disk`];
+  return jetstream === null ? [] : [`${name} has ${jetstream.freeStorage} bytes of free file storage`];
 }
 
 /**
@@ -232,8 +239,8 @@ function planRunningRemoved(view: View, outside: ReadonlyMap<string, readonly St
   return [...outside].map(([server, streams]) => {
     const keys = streams.map(({ key }) => key);
     const shown = shortNameList(keys);
-    const why = `${server} is not a member of the meta group any more, but it still runs and has replicas of ${shown}`;
+    const why = `${server} was removed from the meta group but is still running with replicas of ${shown}`;
     const target = { server, peer: view.servers.get(server)?.peer ?? null };
-    return ask(`removed:${server}`, why, `It was removed. ${removedHint}`, { target });
+    return ask(`removed:${server}`, why, removedHint, { target });
   });
 }

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
@@ -24,7 +25,7 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
       waitStep({
         id: `leader:${key}`,
         target,
-        why: `${key} has had no leader since ${since}, although enough of its peers answer to elect one`,
+        why: `${key} has had no leader since ${since}, although a quorum of peers is online`,
         verify: verifications.leaderStable,
         waiting: true,
         until: starting ? null : new Date(deadline).toISOString(),
@@ -37,11 +38,11 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
         kind: "step-down",
         id: key,
         target,
-        why: `${key} has had no leader since ${since}, which is longer than two elections take`,
-        risk: "publishing stops for some seconds, but it has stopped already",
+        why: `${key} has had no leader since ${since} (more than two election timeouts)`,
+        risk: "no additional downtime (the stream already rejects publishes)",
         precondition: [oneMetaLeader],
         verify: verifications.leaderStable,
-        undo: "none is needed",
+        undo: "not required",
       }),
     ];
   }
@@ -51,7 +52,8 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
       ask(
         `leaderless:${key}`,
         `${key} has had no leader since ${since}, even after a step-down`,
-        `Check that ${nameList(stream.alive)} can reach each other, and read their logs. Restarting them one after the other usually helps.`,
+        `Check the network between ${nameList(stream.alive)}, and inspect their logs. ` +
+          "A rolling restart usually fixes the election.",
         { target },
       ),
     ];
@@ -65,8 +67,8 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
   if (!saved && !stream.settings?.allowDirect && !coverage.released) {
     blockers.push({
       code: "no-copy",
-      text: `${key} cannot be read without a leader, and no backup reaches ${furthest}`,
-      hint: "Give a backup that does, or release the stream by its name.",
+      text: `${key} cannot be read without a leader, and no backup reaches sequence ${furthest}`,
+      hint: `Specify a more recent backup, or pass ${Flag.allowLoss} ACCOUNT/STREAM to accept the data loss.`,
     });
   }
   const lacking = survivorBlocker(view, stream);
@@ -75,12 +77,14 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
     kind: "scale-down",
     id: key,
     target,
-    why: `${key} has had no leader since ${since}, even after a step-down: scaled down, one replica forms a new group`,
-    risk: "the server chooses which replica stays, and messages that only the others have are lost",
-    precondition: [oneMetaLeader, condition("survivor-has-data", `every replica ends at ${furthest}`)],
+    why:
+      `${key} has had no leader since ${since}, even after a step-down. ` +
+      "Scaling down to 1 replica will create a new Raft group",
+    risk: "nats-server chooses which replica to keep, and messages that exist only on the other replicas will be lost",
+    precondition: [oneMetaLeader, condition("survivor-has-data", `all replicas are at sequence ${furthest}`)],
     after: steps.map(({ id }) => id),
     verify: verifications.survivorLeads,
-    undo: `scale it up to ${stream.wanted} again`,
+    undo: `scale the stream back up to ${stream.wanted} replicas`,
     arguments: { replicas: 1, lastSeq: furthest },
     blockers,
   });

@@ -235,7 +235,7 @@ describe("the plan for lost streams", () => {
       ],
     };
     assert.deepEqual(stepOf(situation, "restore:APP/ONE").evidence.slice(1), [
-      "consumer APP/ONE > back had acknowledged up to 40, but only up to 39 in the backup: the messages in between are delivered again",
+      "consumer APP/ONE > back will redeliver messages, because its ack floor will roll back from 40 to 39",
     ]);
     assert.ok(!planOf(situation).steps.some(({ kind }) => kind === "ask"));
   });

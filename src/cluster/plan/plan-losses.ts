@@ -2,6 +2,7 @@ import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
+import { countText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { type PendingRestore, streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
@@ -21,13 +22,14 @@ import { originKey, originsOf, type View } from "./view.ts";
 
 /** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */
 const stillCharged =
-  "; this server version counts the data of a removed server against the account's limits until every server was restarted: if the " +
-  "account has little room left, the servers refuse the restore";
+  "; the restore may exceed the account's storage limit, because this nats-server version counts a removed " +
+  "server's data until all servers are restarted";
 
 const bucketRisk =
-  "old values come back as new revisions, and what was written between the backup and the loss stays lost";
+  "old values will be restored as new revisions, and writes between the backup and the data loss are unrecoverable";
 const mergeRisk =
-  "publishers get errors during the merge, newer messages may get new sequences, and those between the backup and the loss stay lost";
+  "publishes will fail during the merge, and newer messages may be renumbered; messages published between the " +
+  "backup and the data loss are unrecoverable";
 
 /**
  * Plans for lost streams: delete what is left under the name, unless it is in use, then restore the backup.
@@ -79,7 +81,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     for (const copy of copies) {
       // If the copy is lost, too, a backup of its leftovers would later be taken for the whole stream.
       if (lost.has(copy.key) || !canCoordinate(view, account, copy.account)) continue;
-      const step = backUpStep(view, copy, `it copies from ${key}, and may mix old and new messages after the restore`);
+      const step = backUpStep(view, copy, `replicates from ${key} and may mix old and new messages after the restore`);
       if (step !== null && !steps.some(({ id }) => id === step.id)) steps.push(step);
       if (step !== null) after.push(step.id);
     }
@@ -98,15 +100,16 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         kind: "delete-stub",
         id: key,
         target,
-        why: `${loss.why}; what is left under its name must be deleted before the restore`,
+        why: `${loss.why}. The leftover stream must be deleted before the restore`,
         risk: isDamagedMirror(loss.health)
-          ? "this cannot be undone: the damaged mirror gets no safety backup, so messages that only it has will be lost"
-          : "this cannot be undone: a server that comes back with the old disk deletes its copy",
+          ? "irreversible: no safety backup can be taken, so messages that exist only in the corrupt mirror will " +
+            "be lost"
+          : "irreversible: a server that rejoins with the old disk will delete its copy of the stream",
         precondition: [
           oneMetaLeader,
           loss.cutOff
-            ? condition("stub-empty", `${key} holds nothing that the backup lacks`)
-            : condition("stub-empty", `${key} does not answer, or holds no message`),
+            ? condition("stub-empty", `all messages in ${key} are also in the backup`)
+            : condition("stub-empty", `${key} is offline or empty`),
           condition("r1-covered", coverage.text),
         ],
         after,
@@ -133,11 +136,15 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       id: key,
       target,
       why: restoreReason(view, loss, wanted),
-      risk: `${isBucket ? bucketRisk : isMerged ? mergeRisk : "messages that were published after the backup are not in it"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
-      precondition: [oneMetaLeader, condition("candidates", "a living server can take it")],
+      risk: `${isBucket ? bucketRisk : isMerged ? mergeRisk : "messages published after the backup will not be restored"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
+      precondition: [oneMetaLeader, condition("candidates", "a running server can host the stream")],
       after,
       verify: verifications.contentEqual,
-      undo: isBucket ? "delete those keys" : isMerged ? "restore its safety backup" : "delete it",
+      undo: isBucket
+        ? "delete the restored keys"
+        : isMerged
+          ? "restore the safety backup"
+          : "delete the restored stream",
       blockers,
       safe: fresh,
       evidence: [
@@ -176,21 +183,34 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
 function restoreReason({ request }: View, { why }: LostStream, replicas: number): string {
   const { cluster, dropPlacement } = request.words;
   const clauses = [why];
-  if (dropPlacement) clauses.push("its placement will be dropped");
-  if (cluster !== undefined) clauses.push(`it will be restored in cluster ${cluster}`);
+  if (dropPlacement) clauses.push("The stream's placement will be dropped");
+  if (cluster !== undefined) clauses.push(`The stream will be restored in cluster ${cluster}`);
   if (replicas > 1)
-    clauses.push("it gets one replica first, because large restores to several replicas are known to fail");
-  return clauses.join("; ");
+    clauses.push("The restore will start with 1 replica, because large multi-replica restores are known to fail");
+  return clauses.join(". ");
 }
 
 function hintWithoutBackup({ key, health, wentBack }: LostStream, pending: PendingRestore | null): string {
   if (pending !== null)
-    return `Give the backup again that was in ${pending.backup} (${Flag.backups}). If you do not want it any more, accept what is there (${Flag.accept}).`;
+    return (
+      `Specify the backup that was in ${pending.backup} with ${Flag.backups}. ` +
+      `To skip the restore and keep the current state, pass ${Flag.accept}.`
+    );
   if (isDamagedMirror(health))
-    return `Pass a backup of the mirror (${Flag.backups}, -r). If there is none, delete the mirror and create it again. Messages that only the mirror has will be lost.`;
+    return (
+      `Specify a backup of the mirror (${Flag.backups}, -r). ` +
+      "If no backup exists, delete and recreate the mirror. " +
+      "Messages that exist only in the mirror will be lost."
+    );
   if (wentBack)
-    return `Give a backup that has the lost messages (${Flag.backups}, -r). If there is none, accept the loss with ${shellCommand`--accept ${key}`}.`;
-  return `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or give the stream up (${Flag.allowLoss}). If it is gone on purpose, accept that (${Flag.accept}).`;
+    return (
+      `Specify a backup that contains the lost messages (${Flag.backups}, -r). ` +
+      `If no backup exists, accept the data loss with ${shellCommand`--accept ${key}`}.`
+    );
+  return (
+    `Reattach a disk with the stream's data, specify a backup (${Flag.backups}, -r), or accept the data loss ` +
+    `(${Flag.allowLoss}). If the stream was deleted intentionally, pass ${Flag.accept}.`
+  );
 }
 
 function isDeletedFirst(view: View, loss: LostStream): boolean {
@@ -203,7 +223,7 @@ function fromMirrors(copies: readonly StreamHealth[], { lastSeq }: UsableBackup)
     .filter(({ settings, state }) => settings?.mirror && state && state.messages > 0 && state.lastSeq > lastSeq)
     .map(
       ({ key, state }) =>
-        `its mirror ${key} reaches sequence ${state?.lastSeq}: what the backup lacks is taken from there`,
+        `messages missing from the backup will be copied from mirror ${key} (last sequence: ${state?.lastSeq})`,
     );
 }
 
@@ -223,9 +243,9 @@ function consumerSteps({ key, account, name }: LostStream, { consumersBehind }: 
     if (inBackup !== null) return [];
     const id = `${key} > ${consumer}`;
     const from = ackFloor === null || ackFloor === 0 ? "" : ` with opt_start_seq ${ackFloor + 1}`;
-    const why = `consumer ${id} had acknowledged up to ${ackFloor ?? "?"}, but it is not in the backup`;
+    const why = `consumer ${id} (ack floor: ${ackFloor ?? "unknown"}) is not in the backup`;
     return [
-      ask(`consumer:${id}`, why, `Create it again${from} after the restore.`, {
+      ask(`consumer:${id}`, why, `After the restore, recreate the consumer${from}.`, {
         target: { account, stream: name, consumer },
       }),
     ];
@@ -238,7 +258,8 @@ function setBack({ key, wentBack }: LostStream, { consumersBehind }: Coverage): 
     // A merge leaves a consumer that was ahead where it is.
     if (inBackup === null || wentBack?.consumers?.includes(name)) return [];
     return [
-      `consumer ${key} > ${name} had acknowledged up to ${ackFloor}, but only up to ${inBackup} in the backup: the messages in between are delivered again`,
+      `consumer ${key} > ${name} will redeliver messages, because its ack floor will roll back from ${ackFloor} ` +
+        `to ${inBackup}`,
     ];
   });
 }
@@ -252,19 +273,22 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
   if (settings?.mirror == null) {
     return ask(
       `flow:${key}`,
-      `${key} copies from ${origin}, and may copy all its messages again after the restore`,
+      `${key} sources from ${origin} and may copy all messages a second time after the restore`,
       view.rules.copiesAnewFromNewOrigins
-        ? "Compare its number of messages with the one before the restore, after half a minute. If it has doubled, restore the stream " +
-            "from its own backup. Set opt_start_seq of that source to one above the last sequence that the stream has from it, or it " +
-            "doubles again: relight stream restore <backup> --if-exists replace --config <file>."
-        : "Compare its number of messages with the one before the restore. If it has doubled, restore the stream from its own backup.",
+        ? "Check the stream's message count 30 seconds after the restore. " +
+            "If the count has doubled, set the source's opt_start_seq to the last sourced sequence plus 1 in a " +
+            "configuration file, and restore the stream from its own backup: relight stream restore <backup> " +
+            "--if-exists replace --config <file>."
+        : "Check the stream's message count after the restore. " +
+            "If the count has doubled, restore the stream from its own backup.",
       { target },
     );
   }
   return ask(
     `flow:${key}`,
-    `${key} mirrors ${origin}, and its lag proves nothing after the restore`,
-    "Compare its last sequence with the origin's. If it does not follow, restore it from its own backup or create it again.",
+    `${key} mirrors ${origin}, and its reported lag is unreliable after the restore`,
+    "Compare the last sequence of the mirror and its origin stream. " +
+      "If the mirror is not catching up, restore it from its own backup or recreate it.",
     { target },
   );
 }
@@ -274,7 +298,10 @@ function comesBack({ backup, baseline }: Coverage): string {
   if (backup === null || baseline === null || backup.messages <= baseline.messages) return "";
   // A followed state is mostly newer than the last look at the cluster.
   if (backup.lastSeq > baseline.lastSeq) return "";
-  return `; the backup has ${backup.messages} messages and the stream had ${baseline.messages} left: messages that were acknowledged, purged or deleted since come back`;
+  return (
+    "; messages acknowledged, purged or deleted after the backup will reappear (backup: " +
+    `${countText(backup.messages, "message")}, stream: ${baseline.messages})`
+  );
 }
 
 /**
@@ -292,9 +319,10 @@ function censusStep(view: View): PlanStep | null {
   if (lost.length < 2 || lost.length * 2 < known) return null;
   return ask(
     "census",
-    `${lost.length} of ${known} streams are gone or were created again`,
-    "Stop the servers before they delete more, and copy every store directory elsewhere. Check that each server has the right volume, " +
-      "and start those with the old disks first. Keep every backup. Restore only what is still missing then.",
+    `${lost.length} of ${known} streams are missing or were recreated`,
+    "Stop all servers to prevent more data loss, and save a copy of every store directory. " +
+      "Check that each server has the correct volume, and start the servers with the original disks first. " +
+      "Keep all backups, and restore only the streams that are still missing.",
     { evidence: lost.map(({ text }) => text) },
   );
 }

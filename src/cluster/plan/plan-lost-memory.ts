@@ -61,9 +61,9 @@ export function planLostMemory(
     const shown = shortNameList(keys);
     return ask(
       `memory:${server}`,
-      `${server} answers but has no replica of ${shown}, which the cluster expects there: its state of the meta group may be damaged`,
-      `Stop ${server}, move its store directory aside, and start it under the same name: it copies its streams from the other ` +
-        "servers. Then make a new plan, which restores streams without another replica.",
+      `${server} is online but is missing its assigned replicas of ${shown} (its meta state may be corrupt)`,
+      `Stop ${server}, move its store directory aside, and restart it under the same name to resync from its ` +
+        "peers. Then create a new plan to restore any streams that have no other replica.",
       {
         target: { server, peer: view.servers.get(server)?.peer ?? null },
         evidence: streams

@@ -49,7 +49,7 @@ const settleStep = ({ key, account, name }: StreamHealth): PlanStep =>
   waitStep({
     id: `consumers:${key}`,
     target: { account, stream: name },
-    why: `consumers of ${key} are still changing; another probe will show which have lost their positions`,
+    why: `the consumers of ${key} are still changing, so another probe is required to detect lost positions`,
     verify: verifications.leaderStable,
     waiting: true,
   });
@@ -65,23 +65,42 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
   const { name, position, intactAt } = loss;
   const accept = shellCommand`--accept ${key}`;
   if (!loss.isInRepository) {
-    return `No backup of this consumer was found. If a repository has one, name it with ${Flag.repository}. Otherwise create the consumer again with opt_start_seq ${position + 1}. Then pass ${accept}, also if the consumer is right as it is.`;
+    return (
+      `No backup of this consumer was found. Specify a repository with ${Flag.repository}, or recreate the ` +
+      `consumer with opt_start_seq ${position + 1}. If you recreate the consumer or keep its current position, ` +
+      `pass ${accept}.`
+    );
   }
   const undo = shellCommand`relight undo ${key} --consumer ${name} --at ${intactAt}`;
   if (loss.mayBeRecreated) {
-    return `An application has updated or re-created this consumer since. To keep its new position, pass ${accept}. To restore the old one, run: ${undo}`;
+    return (
+      "An application has updated or recreated this consumer. " +
+      `To keep the new position, pass ${accept}. To restore the previous position, run: ${undo}`
+    );
   }
   const restarted = consumersRestartedByUndo(view, stream, name);
   if (restarted.includes(name)) {
-    return `The server cannot set the position of this memory consumer. Create it again with opt_start_seq ${position + 1}. Then pass ${accept}, also if the consumer is right as it is.`;
+    return (
+      "The server cannot reset this in-memory consumer. " +
+      `Recreate the consumer with opt_start_seq ${position + 1}, or keep its current position. ` +
+      `In both cases, pass ${accept} to continue.`
+    );
   }
   if (restarted.length > 0) {
-    return `Restoring its position rebuilds the stream, which resets these memory consumers: ${shortNameList(restarted)}. To keep the current position, pass ${accept}. To restore it anyway, run: ${undo}`;
+    return (
+      "Restoring the consumer's position rebuilds the stream and resets these in-memory consumers: " +
+      `${shortNameList(restarted)}. To keep the current position, pass ${accept}. ` +
+      `To restore it anyway, run: ${undo}`
+    );
   }
-  if (kind !== "whole") return `Bring all replicas of ${key} back, and run the recovery again to restore the position.`;
+  if (kind !== "whole")
+    return `Bring all replicas of ${key} online, then rerun the recovery to restore the consumer's position.`;
   const isRequested = isNamed(request.words, key) || request.words.gone.length > 0;
   if (isRequested) return undefined;
-  return `To restore its position from the backup, pass ${Flag.ifExists} merge. To keep the current position, pass ${accept}.`;
+  return (
+    `To restore the consumer's position from the backup, pass ${Flag.ifExists} merge. ` +
+    `To keep the current position, pass ${accept}.`
+  );
 }
 
 /** Without a reset by the server, the undo swaps the stream. Memory consumers then keep their position only by a reset. */
@@ -104,8 +123,9 @@ export function consumerRiskNotes({ streams }: View): readonly string[] {
   );
   if (labels.length === 0) return [];
   return [
-    `Consumers at risk (fewer replicas than their stream, or memory storage): ${shortNameList(labels)}. ` +
-      "If their server has lost its state, they may have repeated or skipped messages, which Relight cannot always detect.",
+    `Consumers at risk (in memory, or fewer replicas than their stream): ${shortNameList(labels)}. ` +
+      "If their server lost its state, they may have redelivered or skipped messages. " +
+      "This cannot always be detected.",
   ];
 }
 
@@ -123,8 +143,9 @@ function restoreStep(
     target: { account: stream.account, stream: stream.name },
     why: shortTextList(texts, 3),
     risk:
-      "messages that were processed after the backup may be delivered again; if the server cannot reset a consumer, " +
-      "the stream is rebuilt with all its messages, and publishers get errors meanwhile",
+      "messages processed after the backup may be redelivered. " +
+      "If the server cannot reset a consumer, the stream will be rebuilt with all its messages, and publishes " +
+      "will fail during the rebuild",
     precondition: [oneMetaLeader],
     after,
     verify: verifications.leaderStable,

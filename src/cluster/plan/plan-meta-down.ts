@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { countText } from "../../text/text.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
@@ -21,18 +22,19 @@ export function planMetaDown(view: View): readonly PlanStep[] {
     ({ kind, byWord, removedAt }) => removedAt === null && (kind === "silent" || (kind === "gone" && !byWord)),
   );
   const disabled = serversOfKind(view, "disabled");
-  const off = disabled.length > 0 ? `; JetStream is off on ${names(disabled)}` : "";
+  const off = disabled.length > 0 ? `; JetStream is disabled on ${names(disabled)}` : "";
   const missing = meta.size - meta.living.length;
   const hasUnnamedMembers = missing > others.length + gone.length + disabled.length;
   const renameHint = hasUnnamedMembers ? " If servers were renamed, restore their previous server_name." : "";
+  const emptyDiskNote = rules.newNodesGiveMetaQuorum
+    ? ""
+    : " If any disk is empty, all members must be online to elect a leader.";
   const start = waitStep({
     id: "meta",
     why:
-      `the meta group has no leader: ${meta.living.length} of ${meta.size} members answer, ${meta.quorum} are needed (${meta.why}). ` +
-      `Start the others, with whatever disk they have${
-        rules.newNodesGiveMetaQuorum ? "" : "; if one of them has an empty disk, the group needs all of them"
-      }.`,
-    risk: "streams below their own quorum do not work until then",
+      `no meta leader (${meta.why}): ${meta.living.length} of ${meta.size} members are online, ` +
+      `and quorum requires ${meta.quorum}. Start the missing servers, even if their disks are empty.${emptyDiskNote}`,
+    risk: "streams without quorum will be unavailable until the servers rejoin",
     verify: verifications.oneMetaLeader,
     waiting: true,
     blockers:
@@ -40,8 +42,10 @@ export function planMetaDown(view: View): readonly PlanStep[] {
         ? [
             {
               code: "meta-quorum",
-              text: `members that do not answer: ${names([...others, ...gone]) || `${missing} of unknown names`}${off}`,
-              hint: `Start them. Pass ${Flag.gone} for each one that will never come back, but only if the network is not cut.${renameHint}`,
+              text: `unreachable meta group members: ${names([...others, ...gone]) || `${missing} (names unknown)`}${off}`,
+              hint:
+                `Restart the unreachable servers. If you have ruled out a network partition, pass ${Flag.gone} for ` +
+                `each permanently lost server.${renameHint}`,
             },
           ]
         : [],
@@ -51,7 +55,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
   const starting = serversOfKind(view, "starting");
   if (starting.length > 0) {
     // Every missing member is accounted for, so there is nothing to ask of the operator.
-    const why = `the meta group has no leader, and these servers are not ready yet: ${names(starting)}`;
+    const why = `there is no meta leader, and these servers are not ready yet: ${names(starting)}`;
     return [
       makeStep({ kind: "wait", id: "meta", why, verify: verifications.oneMetaLeader, safe: true, waiting: true }),
     ];
@@ -59,38 +63,43 @@ export function planMetaDown(view: View): readonly PlanStep[] {
 
   const first = backUpReadable(view);
   const after = first.map(({ id }) => id);
-  const fenced = condition("fenced", `${names(gone)}: stopped for good, and nobody can reach any of them`);
+  const lostText = `${names(gone)} ${gone.length === 1 ? "is" : "are"} permanently lost`;
+  const fenced = condition("fenced", `permanently stopped and unreachable: ${names(gone)}`);
   if (rules.metaRescue) {
     const quorumNeeded = quorumOf(meta.living.length);
     const blockers: Blocker[] = [];
     if (meta.living.length === 0) {
       blockers.push({
         code: "no-survivor",
-        text: "no member of the meta group answers",
+        text: "all members of the meta group are unreachable",
         hint: "Restore the backups to a new cluster.",
       });
     }
     const rescue = makeStep({
       kind: "meta-rescue",
       id: "meta",
-      why: `${names(gone)} will not come back, and ${meta.living.length} of ${meta.size} members cannot elect a leader: this lowers the quorum to ${quorumNeeded}`,
-      risk: "if the others still run behind a cut network, this splits the cluster in two; it ends by itself after 5 minutes",
+      why:
+        `${lostText}, and ${meta.living.length} of ${meta.size} members cannot elect a leader. ` +
+        `The quorum will be lowered to ${quorumNeeded}`,
+      risk:
+        "split brain if the lost servers are still running behind a network partition (the lower quorum expires " +
+        "after 5 minutes)",
       precondition: [
         condition(
           "no-meta-leader",
-          "no server knows of a leader, all agree on the size of the group, and its log is not empty",
+          "no server reports a meta leader, all servers agree on the group size, and the Raft log is not empty",
         ),
         fenced,
       ],
       after,
       verify: verifications.oneMetaLeader,
-      undo: "it expires after 5 minutes, if nothing was removed",
+      undo: "the lower quorum expires after 5 minutes, but server removals are permanent",
       blockers,
       arguments: { quorumNeeded },
     });
     const led = waitStep({
       id: "meta",
-      why: "one server must lead the meta group; Relight then makes a new plan, which goes on with the removals",
+      why: "a meta leader must be elected before the server removals can be planned",
       after: [rescue.id],
       verify: verifications.oneMetaLeader,
     });
@@ -104,9 +113,10 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       id: "meta",
       by: "operator",
       why:
-        `${names(gone)} will not come back. Add ${added} new servers, which give the meta group its quorum back. A server with an ` +
-        "old name and an empty disk counts at once, and does not make the group larger.",
-      risk: "an old member that comes back later brings an old state with it",
+        `${lostText}. Add ${countText(added, "new server")} to restore the meta group's quorum. ` +
+        "A server that reuses a lost server's name with an empty disk counts toward quorum immediately and does " +
+        "not enlarge the group.",
+      risk: "a lost server that rejoins later will bring outdated state",
       precondition: [fenced],
       after,
       verify: verifications.oneMetaLeader,
@@ -117,9 +127,12 @@ export function planMetaDown(view: View): readonly PlanStep[] {
     ...first,
     ask(
       "meta",
-      `${names(gone)} will not come back, and nats-server ${rules.versions.join(", ")} cannot get a quorum without them`,
-      "Start servers under all the old names; their disks may be empty. They elect a leader when every member answers. Otherwise " +
-        "restore the backups to a new cluster: relight account restore <backups>. Salvaged streams have no consumers: create those again.",
+      `${lostText}, and nats-server ${rules.versions.join(", ")} cannot regain quorum without the original ` +
+        "server names",
+      "Start a server under each original name (empty disks are fine). " +
+        "A leader is elected when all members are online. " +
+        "Alternatively, restore the backups to a new cluster: relight account restore <backups>. " +
+        "Recreate the consumers of salvaged streams manually.",
     ),
   ];
 }
@@ -131,7 +144,11 @@ function backUpReadable(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const stream of view.streams.filter(({ account }) => !isLeftToRepository(view, account))) {
     if (stream.leader !== null && stream.alive.includes(stream.leader)) {
-      const step = backUpStep(view, stream, "it still answers without a meta leader, and the next steps are risky");
+      const step = backUpStep(
+        view,
+        stream,
+        "is still readable without a meta leader, and the next steps risk data loss",
+      );
       if (step !== null) steps.push(step);
     } else if (stream.settings?.allowDirect && survivors(stream).length > 0 && !isSaved(view, stream)) {
       steps.push(salvageStep(view, stream));

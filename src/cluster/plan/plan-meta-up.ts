@@ -34,9 +34,7 @@ export function planWithMetaLeader(view: View): readonly PlanStep[] {
     .map(({ id }) => id)
     .filter((id) => /^wait:(?:starting|move):|^cancel-move:/.test(id) && !idle.has(id));
   if (view.meta.changing) {
-    preparation.steps.push(
-      holdStep("meta-change", [], "the meta group is working on a change, and Relight makes one change at a time"),
-    );
+    preparation.steps.push(holdStep("meta-change", [], "a meta group change is in progress and must finish first"));
     always.push("wait:meta-change");
   }
   const removals = planRemovals(view, { ...preparation, steps: preparation.before, always });
@@ -127,7 +125,11 @@ class RemovalPreparation {
   #backUpCopies(lost: StreamHealth): void {
     for (const stream of this.#view.copies.get(lost.key) ?? []) {
       if (!canCoordinate(this.#view, lost.account, stream.account)) continue;
-      const step = backUpStep(this.#view, stream, `it copies from ${lost.key}, which may be empty after the removal`);
+      const step = backUpStep(
+        this.#view,
+        stream,
+        `replicates from ${lost.key}, which may be empty after the server is removed`,
+      );
       if (step === null) continue;
       this.steps.push(step);
       this.#add(lost, [step.id]);
@@ -155,8 +157,8 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
       missingServers.before(stream, group, wanted - group.length, true);
       continue;
     }
-    const why = `${key} has ${group.length} of ${wanted} replicas, although a server could take another one`;
-    const hint = `Scale it down to ${group.length}, the number of replicas that it has now, and up to ${wanted} again.`;
+    const why = `${key} has only ${group.length} of ${wanted} replicas, although a spare server is available`;
+    const hint = `Set the stream's replica count to ${group.length}, then back to ${wanted}.`;
     steps.push(ask(`short:${key}`, why, hint, { target: { account: stream.account, stream: stream.name } }));
   }
   return steps;
@@ -180,7 +182,7 @@ function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly
       waitStep({
         id: `sign:${streamKey(account, stream)}${consumer === null ? "" : ` > ${consumer}`}`,
         target: { account, stream, consumer },
-        why: `${text}; another probe will show whether that lasts`,
+        why: `${text} (waiting for a second probe to confirm)`,
         verify: verifications.leaderStable,
         waiting: true,
       }),

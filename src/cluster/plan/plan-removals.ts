@@ -1,3 +1,4 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
@@ -46,10 +47,13 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
       kind: "peer-remove",
       id: name,
       target,
-      why: `${name} is gone${server.byWord ? ", as the operator says" : ` since ${server.silentSince}`}; the cluster replaces its replicas only after its removal`,
+      why:
+        `${name} ` +
+        `${server.byWord ? "is marked as permanently lost" : `has been offline since ${server.silentSince}`} and ` +
+        "must be removed before the cluster can replace its replicas",
       risk:
         lostCopiesRisk(copies) +
-        `the cluster creates its R1 streams again, empty; if ${name} comes back with its disk, the data on it is deleted` +
+        `R1 streams on ${name} will be recreated empty, and the data on its disk will be deleted if it rejoins` +
         (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than their stream may be reset" : ""),
       precondition: conditions(view, server),
       after: [...before.always, ...after, ...(previous === null ? [] : [previous])],
@@ -62,7 +66,7 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
     const wait = waitStep({
       id: `healed:${name}`,
       target,
-      why: `${whatItHad(name, streams)} must be whole before the next change`,
+      why: `${whatItHad(name, streams)} must be healthy before the next change`,
       after: [removal.id],
       verify: verifications.healed,
     });
@@ -73,7 +77,7 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
 }
 
 function whatItHad(name: string, streams: number): string {
-  if (streams === 0) return "everything";
+  if (streams === 0) return "the cluster";
   return streams === 1 ? `the stream with a replica on ${name}` : `the ${streams} streams with a replica on ${name}`;
 }
 
@@ -98,8 +102,8 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
   if (meta.living.length < meta.quorum && !meta.rescue) {
     blockers.push({
       code: "meta-quorum",
-      text: `${meta.living.length} of ${meta.size} members of the meta group answer, and ${meta.quorum} are needed`,
-      hint: "Start the others first.",
+      text: `only ${meta.living.length} of ${meta.size} meta group members are online (quorum: ${meta.quorum})`,
+      hint: "Restart the unreachable servers first.",
     });
   }
   for (const stream of affected) {
@@ -112,7 +116,7 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
     safe &&= judged.safe && !before.short.has(stream.key);
     for (const { name, ackFloor } of consumersOn(view, stream, server.name)) {
       evidence.push(
-        `consumer ${stream.key} > ${name} is only on this server; it had acknowledged up to ${ackFloor ?? "?"}`,
+        `consumer ${stream.key} > ${name} is stored only on ${server.name} (ack floor: ${ackFloor ?? "unknown"})`,
       );
     }
   }
@@ -123,7 +127,7 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
     const home = view.memory.get(key)?.servers ?? [];
     const blocker = home.includes(server.name) ? lossBlocker(view, account, stream) : null;
     if (blocker === null || affected.some((one) => one.key === key)) continue;
-    blockers.push({ ...blocker, code: "last-copy", text: `${server.name} may have the last copy. ${blocker.text}` });
+    blockers.push({ ...blocker, code: "last-copy", text: `${server.name} may have the last copy, so ${blocker.text}` });
   }
   const memory = memoryOfServer(view, server);
   if (!memory.young) evidence.unshift(memory.text);
@@ -138,11 +142,16 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
     }
     blockers.push({
       code: "inventory-unseen",
-      text: `Relight does not know all streams of account ${account}: the removal could lose one whose last replica is on ${server.name}, and nobody would notice. ${memory.text}`,
+      text:
+        `the streams of account ${account} could not be listed, so removing ${server.name} could delete the last ` +
+        `replica of an unknown stream. ${memory.text}`,
       hint:
         beside === null
-          ? `Give a credential of account ${account} too, or a repository with its backups (-r), or release all its streams: ${account}/*.`
-          : `${beside}. Give it a JetStream domain of its own, or release all streams of the account: ${account}/*.`,
+          ? `Pass credentials for account ${account}, or specify a repository with its backups (-r). ` +
+            `To accept data loss in all its streams, pass ${shellCommand`--allow-loss ${`${account}/*`}`}.`
+          : `Move the standalone server to a separate JetStream domain: ${beside}. ` +
+            "To accept data loss in all streams of the account, pass " +
+            `${shellCommand`--allow-loss ${`${account}/*`}`}.`,
     });
   }
   return { server, blockers: unique(blockers), after, evidence, safe, streams: affected.length, givesUp };
@@ -185,9 +194,9 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
     return { blocker, evidence: coverage.text, safe: coverage.fresh, givenUp: givenUp(account, name, coverage) };
   }
   const givenUpNone = { givenUp: null };
-  const evidence = `${key}: ${alive.length} of ${stream.group?.length} peers answer, ${quorum} are needed`;
+  const evidence = `${key}: ${alive.length} of ${stream.group?.length} peers online (quorum: ${quorum})`;
   if (stream.divergence.length > 0) {
-    const text = `the replicas of ${key} differ, and the good one may be on the server that is gone`;
+    const text = `the replicas of ${key} have diverged, and the correct replica may be on the lost server`;
     return {
       blocker: { code: "diverged", text, hint: "Repair the stream first." },
       evidence,
@@ -196,9 +205,9 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
     };
   }
   if (stream.kind === "below-quorum" && stream.moving && !isEvicting(view, stream)) {
-    const text = `${key} is below its quorum while it is being moved`;
+    const text = `${key} lost quorum during a move`;
     return {
-      blocker: { code: "moving", text, hint: "Cancel the move, or bring a peer back." },
+      blocker: { code: "moving", text, hint: "Cancel the stream move, or restart an offline peer." },
       evidence,
       safe: false,
       ...givenUpNone,
@@ -212,7 +221,10 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
     return { blocker: null, evidence, safe: false, givenUp: pending };
   }
   const { cramped } = candidates(view, stream, alive);
-  const fill = cramped.length > 0 ? `; the meta leader may choose ${cramped.join(", ")}, which has no room for it` : "";
+  const fill =
+    cramped.length > 0
+      ? `; the meta leader may place the replica on ${cramped.join(", ")}, which has insufficient disk space`
+      : "";
   const safe = stream.kind === "degraded" && dead.length === 1 && cramped.length === 0;
   return { blocker: null, evidence: `${evidence}${fill}`, safe, ...givenUpNone };
 }
@@ -220,20 +232,23 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
 function conditions(view: View, server: ServerHealth): readonly Condition[] {
   const { name } = server;
   const after = view.rules.evictsDeadPeers
-    ? "every stream on it has its quorum without it, or a replica with its data that answers"
-    : "every stream on it has its quorum without it, or is scaled down to a replica that answers";
+    ? `every stream on ${name} keeps its quorum or has an online replica with its data`
+    : `every stream on ${name} keeps its quorum or is scaled down to an online replica`;
   return [
-    condition("one-meta-leader", "the same server leads the meta group in both probes"),
-    condition("meta-quorum", `the meta group has its quorum without ${name}`),
-    condition("server-silent", `${name} does not answer`),
+    condition("one-meta-leader", "the meta leader is the same in both probes"),
+    condition("meta-quorum", `the meta group has quorum without ${name}`),
+    condition("server-silent", `${name} is unreachable`),
     ...(server.byWord
-      ? [condition("fenced", `${name} is stopped for good, as the operator says`)]
-      : [condition("offline-flagged", `the meta leader calls ${name} offline`)]),
-    condition("no-change-in-flight", "no stream is moving, and no other member is being removed"),
+      ? [condition("fenced", `the operator confirmed that ${name} is permanently stopped`)]
+      : [condition("offline-flagged", `the meta leader marks ${name} as offline`)]),
+    condition("no-change-in-flight", "no stream move or other server removal is in progress"),
     condition("streams-at-quorum", after),
-    condition("r1-covered", "every stream that has its last replica on it is in a backup, or was released"),
-    condition("inventory-complete", "Relight knows all streams of every account, even dead ones"),
-    condition("candidates", "a living server can take each replica, or the operator accepts fewer"),
+    condition(
+      "r1-covered",
+      `every stream with its last replica on ${name} is backed up, or its data loss was accepted`,
+    ),
+    condition("inventory-complete", "all streams in all accounts are known, including offline streams"),
+    condition("candidates", "a running server can host each replica, or fewer replicas were accepted"),
   ];
 }
 

@@ -88,7 +88,7 @@ describe("the plan for removed servers that are back", () => {
     assert.equal(made.outlook, "hold");
     assert.match(
       made.steps[0]?.blockers[0]?.hint ?? "",
-      /^Stop n4\. A removed server may return only with an empty store/,
+      /^Stop n4\. A removed server may only rejoin with an empty store/,
     );
   });
 });

@@ -20,21 +20,22 @@ export function planSilent(view: View): readonly PlanStep[] {
     const since = silentSince === null ? "for an unknown time" : `since ${silentSince}`;
     const last =
       goneAt === null
-        ? `pass ${Flag.gone} if it will not`
-        : `it counts as gone on ${goneAt} if the cluster calls it offline by then (${thresholds.goneAfterMs / 1000} s), or at once with ${Flag.gone}`;
+        ? `Pass ${Flag.gone} if it is permanently lost`
+        : `It will be treated as permanently lost at ${goneAt} (after ${thresholds.goneAfterMs / 1000} s) if the ` +
+          `cluster marks it offline by then. Pass ${Flag.gone} to skip the wait`;
     steps.push(
       waitStep({
         id: `server:${name}`,
         target: { server: name, peer },
-        why: `${name} has been silent ${since} and may come back; ${last}`,
+        why: `${name} has been unreachable ${since} and may still rejoin. ${last}`,
         risk:
           down.length > 0
-            ? `until then these do not work: ${down.join(", ")}`
-            : "until then one more failure may cost a quorum",
+            ? `these streams are unavailable while waiting: ${down.join(", ")}`
+            : "another failure while waiting may cause a loss of quorum",
         verify: verifications.memberCurrent,
         waiting: true,
         until: goneAt,
-        evidence: affected.map(({ key, alive, group }) => `${key}: ${alive.length} of ${group?.length} peers answer`),
+        evidence: affected.map(({ key, alive, group }) => `${key}: ${alive.length} of ${group?.length} peers online`),
       }),
     );
   }
@@ -45,9 +46,10 @@ export function planSilent(view: View): readonly PlanStep[] {
     if (server.removedAt !== null && !server.member) {
       // It was removed already. If it is back, another step deals with it.
     } else if (server.kind === "alive" || server.kind === "starting" || server.kind === "disabled") {
-      const hint = "Empty it first, or stop it. Removing a running server loses what only this server has.";
+      const hint =
+        "Drain or stop the server first. Removing a running server loses any data that is stored only on that server.";
       steps.push(
-        ask(`answers:${server.name}`, `${Flag.gone} names ${server.name}, but that server answers`, hint, {
+        ask(`answers:${server.name}`, `${server.name} was specified with ${Flag.gone} but is still online`, hint, {
           target: {
             server: server.name,
             peer: server.peer,

@@ -25,20 +25,26 @@ export function planStalePeers(
       if (stream.leader === null || stream.kind !== "degraded") {
         if (stream.kind === "lost") continue;
         const hint =
-          "Salvage the stream. Once the cluster calls the peer offline, scale the stream down to one replica, and up again.";
-        steps.push(ask(`stale:${key}>${name}`, `${key} waits for ${name}, which was removed from the cluster`, hint));
+          "Salvage the stream. After the cluster marks the peer as offline, scale the stream down to 1 replica, " +
+          "then back up.";
+        steps.push(
+          ask(`stale:${key}>${name}`, `${key} is waiting for peer ${name}, which was removed from the cluster`, hint),
+        );
         continue;
       }
       const removal = makeStep({
         kind: "peer-remove",
         id: `${key}>${name}`,
         target: { server: name, peer: server?.peer ?? null, account, stream: stream.name },
-        why: `${name} is not a member of the cluster any more, but ${key} still counts it`,
-        risk: "if no server can take the replica, older servers answer with an error but drop the peer",
+        why: `${name} is no longer a cluster member but is still a peer of ${key}`,
+        risk: "if no spare server is available, older nats-server versions return an error but still remove the peer",
         precondition: [
           oneMetaLeader,
-          condition("streams-at-quorum", `${stream.alive.length} of ${stream.group?.length} peers answer without it`),
-          condition("candidates", "a living server can take the replica"),
+          condition(
+            "streams-at-quorum",
+            `${stream.alive.length} of ${stream.group?.length} peers are online without ${name}`,
+          ),
+          condition("candidates", "a running server can host the replica"),
         ],
         after: [...previous, ...missingServers.before(stream, stream.alive, 1, false)],
         verify: verifications.replicasCurrent,
@@ -46,7 +52,7 @@ export function planStalePeers(
       const wait = waitStep({
         id: `healed:${key}>${name}`,
         target: { account, stream: stream.name },
-        why: `${key} must be whole before the next change`,
+        why: `${key} must be healthy before the next change`,
         after: [removal.id],
         verify: verifications.replicasCurrent,
       });

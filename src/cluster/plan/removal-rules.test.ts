@@ -129,7 +129,8 @@ describe("the removal of a server, by the room on the others", () => {
   ]);
 
   it("names that server in its evidence", () => {
-    const isNamed = (free: number): boolean => /choose n4/.test(removalOf(withFree(free)).evidence.join());
+    const isNamed = (free: number): boolean =>
+      /place the replica on n4/.test(removalOf(withFree(free)).evidence.join());
     assert.deepEqual([50_000, 49_999].map(isNamed), [false, true]);
   });
 });

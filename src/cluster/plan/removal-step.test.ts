@@ -46,7 +46,7 @@ describe("the step that removes a server", () => {
     assert.deepEqual([removal.target.server, removal.target.peer], ["n3", "BXScrY9i"]);
     assert.match(removal.risk, /deleted/);
     assert.equal(removal.undo, null);
-    assert.deepEqual(removal.evidence, ["APP/ORDERS: 2 of 3 peers answer, 2 are needed"]);
+    assert.deepEqual(removal.evidence, ["APP/ORDERS: 2 of 3 peers online (quorum: 2)"]);
   });
 
   it("CP-21: says what a server must be like if none fits the placement", () => {
@@ -56,7 +56,7 @@ describe("the step that removes a server", () => {
     const plan = planOf({ servers: withSpare, ...n3Gone, streams: [tagged] });
     const add = plan.steps.find(({ kind }) => kind === "add-node");
     assert.equal(add?.id, "add-node:in cluster C, with the tags ssd");
-    assert.deepEqual(add?.evidence, ["n4: does not have the tag ssd"]);
+    assert.deepEqual(add?.evidence, ["n4: missing tag ssd"]);
     assert.equal(plan.complete, false);
   });
 
@@ -77,7 +77,7 @@ describe("the step that removes a server", () => {
       server: { n1: zone("a"), n2: zone("b"), n4: zone(last) },
     });
     assert.equal(planOf(zones("b")).steps[0]?.kind, "add-node");
-    assert.match(planOf(zones("b")).steps[0]?.why ?? "", /in cluster C, with a value of az: that n1 and n2 have not/);
+    assert.match(planOf(zones("b")).steps[0]?.why ?? "", /in cluster C with a unique "az:" tag not used by n1 or n2/);
     assert.equal(planOf(zones("c")).steps[0]?.kind, "peer-remove");
   });
 
@@ -104,24 +104,27 @@ describe("the step that removes a server", () => {
           add?.blockers.map(({ code }) => code),
           ["no-room"],
         );
-        assert.match(add?.why ?? "", /with room for the (?:1,100,000|200,000) bytes that (?:it holds|they hold)/);
+        assert.match(add?.why ?? "", /Required disk space: (?:1,100,000|200,000) bytes/);
         assert.match(
           add?.evidence.join() ?? "",
-          /n4: has 1,000,000 bytes free, but the stream needs (?:1,100,000|200,000)/,
+          /n4: 1,000,000 bytes free, but the stream requires (?:1,100,000|200,000)/,
         );
       }
     }
     const two = { ...situation([holding("BIG", 1_100_000)]), servers: [...withSpare, "n5"] };
     const choice = stepOf(two, "peer-remove:n3");
     assert.equal(`${choice.state} ${choice.safe}`, "ready false");
-    assert.match(choice.evidence.join(), /the meta leader may choose n4, which has no room for it/);
+    assert.match(
+      choice.evidence.join(),
+      /the meta leader may place the replica on n4, which has insufficient disk space/,
+    );
   });
 
   it("CP-22: plans nothing for streams with fewer replicas, as accepted, but does not call them whole", () => {
     const short = replicated("FIVE", ["+n1", "+n2", "+n3"], "n1", { wanted: 5 });
     const plan = planOf({ servers: ["n1", "n2", "n3"], streams: [short], words: { withoutSpare: true } });
     assert.deepEqual(plan.steps, []);
-    assert.equal(plan.summary, "Nothing to do; APP/FIVE has fewer replicas than it should.");
+    assert.equal(plan.summary, "Nothing to do, but APP/FIVE has fewer replicas than configured.");
   });
 
   it("names consumers that are only on this server, with their position", () => {
@@ -134,10 +137,7 @@ describe("the step that removes a server", () => {
       memory: [remembered("ORDERS", ["n1", "n2", "n3"], { consumers: [consumer] })],
     };
     const removal = stepOf(situation, "peer-remove:n3");
-    assert.match(
-      removal.evidence.join("\n"),
-      /consumer APP\/ORDERS > audit is only on this server; it had acknowledged up to 80/,
-    );
+    assert.match(removal.evidence.join("\n"), /consumer APP\/ORDERS > audit is stored only on n3 \(ack floor: 80\)/);
     assert.match(removal.risk, /may be reset/);
   });
 
@@ -151,6 +151,6 @@ describe("the step that removes a server", () => {
     };
     const [blocker] = stepOf(situation, "peer-remove:n3").blockers;
     assert.equal(blocker?.code, "r1-uncovered");
-    assert.match(blocker?.hint ?? "", /APP\/COPY copies from it/);
+    assert.match(blocker?.hint ?? "", /Also back up APP\/COPY/);
   });
 });

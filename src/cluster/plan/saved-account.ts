@@ -30,8 +30,8 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
   return {
     givesUp: unknown.map(({ name, coverage }) => givenUp(account, name, coverage)),
     evidence: [
-      `account ${account} has no credential here, so its streams are taken from the backups of ${timeText(takenAt)}; ` +
-        "a stream that they lack is lost if it was only on this server",
+      `no credentials for account ${account}, so its streams are listed from backups (latest: ` +
+        `${timeText(takenAt)}). Streams that have no backup and are stored only on this server will be lost`,
       ...unknown.map(({ coverage }) => coverage.text),
     ],
   };

@@ -13,10 +13,8 @@ export function salvageStep(view: View, stream: StreamHealth): PlanStep {
     kind: "salvage",
     id: stream.key,
     target: { account: stream.account, stream: stream.name },
-    why: `${stream.key} has no leader, but a living replica can still be read by direct get`,
-    risk: view.rules.batchDirectGet
-      ? "none"
-      : "none, but it reads one message per request, which takes long for large streams",
+    why: `${stream.key} has no leader, but a surviving replica can still be read with direct get`,
+    risk: view.rules.batchDirectGet ? "none" : "slow for large streams (one request per message)",
     verify: verifications.backupProven,
     safe: true,
     arguments: { lastSeq: stream.replicas[0]?.state.lastSeq ?? null },
@@ -43,21 +41,21 @@ export function ask(
   return makeStep({ ...more, kind: "ask", id, by: "operator", why, verify: verifications.person, blockers });
 }
 
-/** "APP/FIVE has fewer replicas than it should": streams that work but lack a replica; null: there is none. */
+/** "APP/FIVE has fewer replicas than configured": streams that work but lack a replica; null: there is none. */
 export function fewerReplicas({ streams }: View): string | null {
   const keys = streams.filter(({ kind }) => kind === "short").map(({ key }) => key);
   if (keys.length === 0) return null;
-  if (keys.length === 1) return `${keys[0]} has fewer replicas than it should`;
-  return `${shortNameList(keys)} have fewer replicas than they should`;
+  if (keys.length === 1) return `${keys[0]} has fewer replicas than configured`;
+  return `${shortNameList(keys)} have fewer replicas than configured`;
 }
 
 /** The risk that a move has for a stream, to be added to other risks; empty: none. `wanted`: its number of replicas. */
 export const replicaRisk = (wanted: number | null): string =>
-  (wanted ?? 1) > 1 ? "; the stream has one replica less until the new one has caught up" : "";
+  (wanted ?? 1) > 1 ? "; the stream will be short one replica until the new replica catches up" : "";
 
 /** The risk that a move has for a stream's consumers, to be added to other risks; empty: none. */
 export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
-  rules.movesResetConsumers && wanted === 1 ? "; consumers with num_replicas 1 may start from the beginning" : "";
+  rules.movesResetConsumers && wanted === 1 ? "; consumers with num_replicas 1 may restart from the first message" : "";
 
 /** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
@@ -74,9 +72,11 @@ export function backUpStep(view: View, stream: StreamHealth, why: string): PlanS
     kind: "back-up-first",
     id: stream.key,
     target: { account: stream.account, stream: stream.name },
-    why: `${stream.key}: ${why}`,
+    why: `${stream.key} ${why}`,
     risk:
-      stream.settings?.storage === "memory" && !view.rules.memorySnapshots ? "it is read message by message" : "none",
+      stream.settings?.storage === "memory" && !view.rules.memorySnapshots
+        ? "slow for large in-memory streams (messages are read individually)"
+        : "none",
     verify: verifications.backupProven,
     safe: true,
     arguments: { lastSeq },

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import type { Blocker } from "./cluster-plan.ts";
@@ -23,20 +24,23 @@ export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHea
   const coverage = coverageOf(view, stream.account, stream.name);
   if (coverage.released) return null;
   const hint =
-    "Bring a dead server back with its disk, or give a backup that reaches further, or release the stream by its name.";
+    `Restart a lost server with its disk, specify a more recent backup, or pass ${Flag.allowLoss} ACCOUNT/STREAM ` +
+    "to accept the data loss.";
   const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, hint });
   const left = survivors(stream).filter((replica) => !but.includes(replica));
   const best = left[0]?.state.lastSeq;
-  if (best === undefined) return block("survivor-unseen", `${stream.alive.join(", ")} did not report what it holds`);
+  if (best === undefined)
+    return block("survivor-unseen", `no replica state was reported by ${stream.alive.join(", ")}`);
   const baseline = coverage.baseline?.lastSeq ?? null;
   const restorable = coverage.backup !== null && (coverage.covered || coverage.unsure);
   // An empty survivor loses nothing: the backup is restored afterwards.
   if (best === 0 && baseline !== 0 && restorable) return null;
-  if (best === 0 && baseline !== 0) return block("survivor-empty", `${stream.alive.join(", ")} holds nothing of it`);
+  if (best === 0 && baseline !== 0)
+    return block("survivor-empty", `no surviving replica contains any messages (${stream.alive.join(", ")})`);
   if (baseline !== null && best < baseline && !coverage.covered) {
     return block(
       "survivor-behind",
-      `the surviving replicas end at ${best}, but the stream held sequences up to ${baseline}`,
+      `the surviving replicas end at sequence ${best}, but the stream's last known sequence is ${baseline}`,
     );
   }
   // The server chooses which replica stays. Another one may have more than the ledger remembers, and more than its
@@ -44,7 +48,7 @@ export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHea
   const least = left.at(-1)?.state.lastSeq ?? best;
   const saved = restorable && (coverage.backup?.lastSeq ?? 0) >= best;
   if (least < best && !saved)
-    return block("survivors-differ", `the surviving replicas differ: they end at ${least} and at ${best}`);
+    return block("survivors-differ", `the surviving replicas have different last sequences (${least} and ${best})`);
   return null;
 }
 

@@ -52,7 +52,7 @@ describe("accepting a stream as it is", () => {
   it("is refused for a stream that nobody knows", () => {
     assert.throws(
       () => accept(situation, "ANEW", "ANWE"),
-      (error) => isRelightError(error, "USAGE") && /no stream APP\/ANWE is known/.test(error.message),
+      (error) => isRelightError(error, "USAGE") && /stream APP\/ANWE not found/.test(error.message),
     );
   });
 });

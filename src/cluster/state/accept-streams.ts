@@ -27,9 +27,13 @@ export function acceptStreams(
   const isSaved = (key: string): boolean => inBackups.includes(key.slice(key.indexOf("/") + 1));
   const unknown = keys.filter((key) => !known.includes(key) && !there.has(key) && !isSaved(key));
   if (unknown.length > 0) {
-    throw new RelightError("USAGE", `${Flag.accept}: no stream ${nameList(unknown)} is known in this cluster`, {
-      hint: "Name streams as the plan does: ACCOUNT/STREAM.",
-    });
+    throw new RelightError(
+      "USAGE",
+      `${Flag.accept}: ${unknown.length === 1 ? "stream" : "streams"} ${nameList(unknown)} not found in this cluster`,
+      {
+        hint: "Specify each stream as ACCOUNT/STREAM.",
+      },
+    );
   }
   const accepted = keys.reduce((before, key) => acceptStream(before, key, takenAt), ledger);
   const isGone = (account: string, key: string): boolean =>

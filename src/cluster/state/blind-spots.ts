@@ -13,13 +13,15 @@ export interface BlindSpot {
   readonly hint: string;
 }
 
+const systemFlags = `${Flag.systemCreds}, ${Flag.systemUser} or ${Flag.systemContext}`;
+
 const hints: Readonly<Record<UnknownReason, string>> = {
-  "no-system-credential": `give a credential of the system account: ${Flag.systemCreds}, ${Flag.systemUser} or ${Flag.systemContext}`,
-  "no-account-credential": `also give a credential of that account: ${Flag.accountContext} or ${Flag.accountCreds}`,
-  "no-answer": "look again in half a minute",
-  "not-told": "look again in half a minute",
-  forbidden: "allow this user to publish to the subject",
-  refused: `use a user of the system account for ${Flag.systemCreds}, ${Flag.systemUser} or ${Flag.systemContext}`,
+  "no-system-credential": `pass system account credentials with ${systemFlags}`,
+  "no-account-credential": `pass account credentials with ${Flag.accountContext} or ${Flag.accountCreds}`,
+  "no-answer": "retry in 30 seconds",
+  "not-told": "retry in 30 seconds",
+  forbidden: "grant this user publish permission on the denied subject",
+  refused: `specify a system account user in ${systemFlags}`,
 };
 
 /** Why the user may not see a stream's consumers; empty: it may. */
@@ -35,22 +37,19 @@ function hiddenConsumers(consumers: ObservedStream["consumers"]): readonly Unkno
 export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly BlindSpot[] {
   const spots: BlindSpot[] = [];
   // Some facts only the leader of the meta group knows. Looking again does not help while there is none.
-  const headless =
-    isKnown(meta) && meta.leader === null
-      ? "bring enough servers back for the meta group to elect a leader"
-      : undefined;
+  const headless = isKnown(meta) && meta.leader === null ? "restart enough servers to elect a meta leader" : undefined;
   const add = (what: string, { unseen, detail }: Unknown, hint = hints[unseen]): void => {
     spots.push({ what, why: unseen, detail: detail ?? null, hint });
   };
   if (isUnknown(sight.system)) {
     const what = sight.standalone
-      ? "other accounts, and the server's own state: its version, storage and health"
-      : "servers, meta group, other accounts and each replica's own state";
+      ? "other accounts and the server's version, storage and health"
+      : "servers, meta group, other accounts and per-replica state";
     add(what, sight.system);
   } else if (isUnknown(meta) && servers.length > 1) {
     add("the meta group", meta);
   } else if (isKnown(meta) && isUnknown(meta.peers)) {
-    add("the members of the meta group: the list of servers may lack a dead one", meta.peers, headless);
+    add("meta group membership, so offline servers may not be listed", meta.peers, headless);
   }
   const silent = servers.filter(({ jetstream, answers }) => answers === true && isUnknown(jetstream));
   for (const { name, jetstream } of silent) if (isUnknown(jetstream)) add(`JetStream on ${name}`, jetstream);
@@ -62,14 +61,15 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
   const { unopened = [] } = sight;
   for (const { account, reason, hint } of unopened) {
     const clause = hint.replace(/^\w/, (letter) => letter.toLowerCase()).replace(/\.$/, "");
-    add(`lost R1 streams of account ${account}`, { unseen: "no-account-credential", detail: reason }, clause);
+    add(`offline R1 streams in account ${account}`, { unseen: "no-account-credential", detail: reason }, clause);
   }
   const others = accounts
     .filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "no-account-credential")
     .filter(({ name }) => !unopened.some(({ account }) => account === name));
   if (others.length > 0) {
     add(
-      `lost R1 streams of ${others.length === 1 ? "account" : "accounts"} ${others.map(({ name }) => name).join(", ")}: only streams on living servers are seen`,
+      `offline R1 streams in ${others.length === 1 ? "account" : "accounts"} ` +
+        `${others.map(({ name }) => name).join(", ")}`,
       { unseen: "no-account-credential" },
     );
   }
@@ -79,17 +79,17 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
       // A list is "not-told" only if a server outside this cluster may have given it.
       const hint =
         inventory.unseen === "not-told"
-          ? "give that server a JetStream domain of its own"
+          ? "move the standalone server to a separate JetStream domain"
           : inventory.unseen === "forbidden"
             ? later
             : (headless ?? later);
-      add(`the list of streams of account ${name}: lost R1 streams may be missing`, inventory, hint);
+      add(`the stream list of account ${name}, so offline R1 streams may not be shown`, inventory, hint);
     }
   }
   const hidden = accounts.flatMap(({ streams }) => streams.flatMap(({ consumers }) => hiddenConsumers(consumers)));
   if (hidden[0]) add(`the consumers of ${hidden.length === 1 ? "a stream" : `${hidden.length} streams`}`, hidden[0]);
   if (isUnknown(sight.account) && sight.account.unseen !== "no-account-credential") {
-    add("the name of this account", sight.account, "allow this user to publish to $SYS.REQ.USER.INFO");
+    add("the name of this account", sight.account, "grant this user publish permission on $SYS.REQ.USER.INFO");
   }
   return spots;
 }

@@ -68,6 +68,6 @@ function hostProcesses({ consumer, probe }: ConsumerSighting): readonly string[]
 
 /** `label`: "APP/ORDERS > ship". `position`: the one that it has lost. Pure. */
 export function positionLossText(label: string, kind: PositionLoss, position: number): string {
-  const effect = kind === "skipped" ? "may have skipped later messages" : "delivers finished messages again";
+  const effect = kind === "skipped" ? "may have skipped later messages" : "is redelivering acknowledged messages";
   return `consumer ${label} lost its position (sequence ${position}) and ${effect}`;
 }

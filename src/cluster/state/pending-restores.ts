@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { groupDigits, timeText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, type PendingRestore, streamKey, withEntry, withStream } from "./ledger.ts";
@@ -15,7 +15,7 @@ export interface GivenUpStream {
 }
 
 /** Why a restore is pending whose stream is merged in place. */
-export const mergeBegan = "its merge began";
+export const mergeBegan = "a merge was started";
 
 type NotedBackup = NonNullable<GivenUpStream["backup"]>;
 
@@ -65,10 +65,10 @@ export function notePendingRestores(
   return noted;
 }
 
-/** "APP/ONE: n4 was removed, and the backup of 2026-12-18 03:10:00 UTC (3,000 messages) is still to be restored" */
+/** "APP/ONE: n4 was removed, and the backup from 2026-12-18 03:10:00 UTC (3,000 messages) has not been restored yet" */
 export function pendingText({ account, name }: LedgerStream, { because, takenAt, messages }: PendingRestore): string {
-  const backup = `the backup of ${timeText(takenAt)} (${groupDigits(messages)} messages)`;
-  return `${streamKey(account, name)}: ${because}, and ${backup} is still to be restored`;
+  const backup = `the backup from ${timeText(takenAt)} (${countText(messages, "message")})`;
+  return `${streamKey(account, name)}: ${because}, and ${backup} has not been restored yet`;
 }
 
 type NamedStream = { readonly account: string | null; readonly stream: string | null };

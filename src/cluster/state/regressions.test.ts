@@ -52,8 +52,8 @@ describe("signs that something was lost", () => {
       const stream = replicated("ONE", ["+n1"], "n1", { created: "2026-01-01T11:00:00Z", lastSeq });
       return found({ servers: three, memory, streams: [stream] })[0]?.text ?? "";
     };
-    assert.match(anew(500), /was created again on .*; it has at least as many messages, as after a restore by hand$/);
-    assert.match(anew(499), /was created again on [^;]*$/);
+    assert.match(anew(500), /was recreated at .*; its message count has not dropped, which suggests a manual restore$/);
+    assert.match(anew(499), /was recreated at [^;]*$/);
   });
 
   it("RG-03: nothing is certain without a leader, from one probe, or while a replica holds more", () => {

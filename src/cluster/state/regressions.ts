@@ -94,7 +94,7 @@ function inProbe(ledger: Ledger, probe: Probe, losses: ReadonlyMap<string, Strea
     if (seen === undefined || seen.answer.kind === "not-found") {
       // A stream counts as gone only if the account lists all of its streams.
       if (!complete.has(known.account)) continue;
-      const gone = `${streamKey(known.account, known.name)} was there on ${known.seenAt}, but does not exist any more`;
+      const gone = `${streamKey(known.account, known.name)} no longer exists (last seen at ${known.seenAt})`;
       sign("vanished", known.owed == null ? gone : pendingText(known, known.owed), true);
       continue;
     }
@@ -146,23 +146,23 @@ function compare(
     last !== null && state !== null && state.lastSeq < last.counters.lastSeq && probe.takenAt >= last.countersAt;
   const loss = compareStates(asState(baseline), { ...asState(state), isOther: !isSameStream(known, seen) && !less });
   if (loss === "created-anew") {
-    const held = `${name} held sequences up to ${known.counters?.lastSeq ?? "?"} on ${known.countersAt ?? known.seenAt}`;
+    const held = `last sequence was ${known.counters?.lastSeq ?? "unknown"} at ${known.countersAt ?? known.seenAt}`;
     const whole = state !== null && known.counters !== null && holdsAll(state, known.counters);
-    const same = whole ? "; it has at least as many messages, as after a restore by hand" : "";
+    const same = whole ? "; its message count has not dropped, which suggests a manual restore" : "";
     // While publishers write, a follower is often ahead of an earlier answer. It has the new stream all the same.
     const isOnlyStream = isSeenWhole && ahead.every(({ leader }) => leader === seen.leader);
-    sign("created-anew", `${held}, but it was created again on ${created}${same}`, isOnlyStream);
+    sign("created-anew", `${name} was recreated at ${created} (${held})${same}`, isOnlyStream);
     return;
   }
-  const text = `${name} held sequences up to ${baseline?.lastSeq ?? "?"} on ${countersAt ?? known.seenAt}`;
+  const text = `(last sequence was ${baseline?.lastSeq ?? "unknown"} at ${countersAt ?? known.seenAt})`;
   if (state === null || baseline === null || isRestoredOnRequest(comparison)) return;
   if (loss === "went-back") {
     // For most streams `streamLosses` decides that.
     const isSure = certain && (last !== null || !canLose(known) || isBeingRestored(known));
     const endsEarlier = state.lastSeq < baseline.lastSeq;
-    if (!endsEarlier) sign("went-back", `${text}; it was emptied since, and holds only later messages`, isSure);
-    else if (state.lastSeq > 0) sign("went-back", `${text}, but ends at ${state.lastSeq} now`, isSure);
-    else sign("emptied", `${text}, but is empty now, with the same creation time`, isSure);
+    if (!endsEarlier) sign("went-back", `${name} was emptied and contains only newer messages ${text}`, isSure);
+    else if (state.lastSeq > 0) sign("went-back", `${name} rolled back to sequence ${state.lastSeq} ${text}`, isSure);
+    else sign("emptied", `${name} is empty but was not recreated ${text}`, isSure);
     return;
   }
   if (wasRestored(known, seen)) return;
@@ -179,7 +179,7 @@ function compare(
     const floor = knownOr(consumer.ackFloor, null);
     const before = remembered?.ackFloor ?? null;
     if (floor === null || before === null || floor >= before) continue;
-    const consumerText = `consumer ${name} > ${consumer.name} had acknowledged up to ${before}, but is at ${floor} now`;
+    const consumerText = `the ack floor of consumer ${name} > ${consumer.name} rolled back from ${before} to ${floor}`;
     sign("consumer-reset", consumerText, knownOr(consumer.leader, null) !== null, { consumer: consumer.name });
   }
 }

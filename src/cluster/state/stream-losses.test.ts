@@ -57,12 +57,12 @@ describe("a stream that went back", () => {
     assert.deepEqual([found?.certain, found?.loss?.consumers], [true, ["work"]]);
     assert.equal(
       found?.text,
-      "APP/ORDERS lost sequences 301 to 400, and perhaps more from 2026-01-01 12:00:00 to 12:00:20 UTC; " +
-        "consumer work was ahead and may skip new messages",
+      "APP/ORDERS lost sequences 301 to 400, and possibly other messages published from 2026-01-01 12:00:00 to 12:00:20 UTC; " +
+        "consumer work was ahead of the stream and may skip new messages",
     );
     assert.match(
       skippedText({ account: "APP", name: "ORDERS", loss: found?.loss }, { by: 60 }) ?? "",
-      /^consumer work was ahead .* sequences from 361 on, at least up to 460\. .* relight undo APP\/ORDERS --consumer work --at \S+$/,
+      /^consumer work was ahead .* from sequence 361 up to at least sequence 460\. .* relight undo APP\/ORDERS --consumer work --at \S+$/,
     );
   });
 

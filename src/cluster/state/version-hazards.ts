@@ -114,8 +114,8 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
   if (lost.length > 0) {
     hazards.push({
       id: "lost-streams",
-      text: `nats-server ${named(lost)} can forget whole streams when several nodes are killed at once`,
-      hint: "Upgrade to 2.10.23 or newer, and back up first.",
+      text: `nats-server ${named(lost)} can lose entire streams when several servers are killed at once`,
+      hint: "Take a backup, then upgrade to 2.10.23 or later.",
     });
   }
   const open = parsed.filter(
@@ -124,16 +124,16 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
   if (open.length > 0) {
     hazards.push({
       id: "open-admin-api",
-      text: `nats-server ${named(open)} lets any user of a JetStream account remove servers`,
-      hint: "Upgrade to 2.10.27, 2.11.1 or newer.",
+      text: `nats-server ${named(open)} allows any user in a JetStream account to remove servers`,
+      hint: "Upgrade to 2.10.27, 2.11.1 or later.",
     });
   }
   const membership = older(2, 12, 3);
   if (membership.length > 0) {
     hazards.push({
       id: "membership",
-      text: `nats-server ${named(membership)} can lose data if peers change while nodes are killed or cut off`,
-      hint: "Change one peer at a time, and wait each time until everything is current.",
+      text: `nats-server ${named(membership)} can lose data if peers change during a server crash or network partition`,
+      hint: "Change one peer at a time, and wait for all replicas to catch up after each change.",
     });
   }
   const newer = parsed.map(newerServerNotice).at(-1);
@@ -142,8 +142,10 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
   if (minors.size > 1) {
     hazards.push({
       id: "mixed-versions",
-      text: `the cluster runs nats-server ${named(parsed)}: Relight follows the most careful rules of each`,
-      hint: "Finish the upgrade once everything is whole again.",
+      text:
+        `the cluster runs mixed nats-server versions (${named(parsed)}), so the most conservative recovery rules ` +
+        "apply",
+      hint: "Finish the upgrade after the cluster is healthy again.",
     });
   }
   return hazards;

@@ -44,7 +44,7 @@ export async function tellNoStreams(
   if (system || clusterState.later.accounts.some(({ streams }) => streams.length > 0)) return false;
   const sessions = [...(session ? [session] : []), ...others];
   for (const one of sessions) {
-    const text = `no streams were seen: ${connectedAsText(await connectedAs(one.api))}`;
+    const text = `no streams found: ${connectedAsText(await connectedAs(one.api))}`;
     const hint = one === sessions.at(-1) ? `Check the credentials, the context and ${Flag.jsDomain}.` : undefined;
     notify({ text, hint });
   }
@@ -67,7 +67,7 @@ export async function openClusterMemory(
 ): Promise<ClusterMemory> {
   const orTell = (error: unknown): undefined => {
     if (!isRelightError(error) || typeof choice === "string") throw error;
-    if (system) notify({ text: `not remembered: ${error.message}`, hint: error.hint });
+    if (system) notify({ text: `cluster ledger not updated: ${error.message}`, hint: error.hint });
   };
   const ledger = await openLedger(choice, system ?? account?.connection, repository).catch(orTell);
   return {
@@ -84,5 +84,5 @@ export async function openClusterMemory(
 /** Says where the ledger is when this run creates it. */
 export function tellNewLedger({ path, before }: OpenedLedger, notify: Notify): void {
   if (path === null || before !== undefined) return;
-  notify({ text: `what this cluster holds is remembered from now on, in ${path}` });
+  notify({ text: `created cluster ledger ${path}` });
 }

@@ -65,11 +65,11 @@ const backupsMs = 15_000;
 async function withoutFailing<Result>(work: Promise<Result>, request: StatusRequest): Promise<Result | undefined> {
   try {
     if (await endsWithin(work, backupsMs, request)) return await work;
-    request.onNotice({ text: "going on without the backups, which take too long to read" });
+    request.onNotice({ text: "timed out reading the backups, continuing without them" });
   } catch (error) {
     throwIfCancelled(request);
     const { message, hint } = asRelightError(error);
-    request.onNotice({ text: `going on without the backups: ${message}`, hint });
+    request.onNotice({ text: `continuing without backups: ${message}`, hint });
   }
   return undefined;
 }
@@ -155,7 +155,7 @@ export async function examineCluster(
   await tellNoStreams(session, clusterState, onNotice);
   await memory.remember(clusterState);
   const usable = found && (await usableBackups(found, clusterState.later, { all: true, signal, onReading }));
-  for (const text of usable?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
+  for (const text of usable?.refused ?? []) onNotice({ text: `skipped an unusable backup: ${text}` });
   if (sample !== undefined) request.onSample(sample);
   const reading = { ...observers, clusterState, streams: [], deep: true, sample, signal };
   const verified = sample === undefined ? undefined : await verifyCluster(reading);
