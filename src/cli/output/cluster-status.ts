@@ -5,14 +5,23 @@ import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import { Flag } from "../../hints/flag.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { countText, formatBytes, groupDigits, nameList, readableTimes, timeText } from "../../text/text.ts";
-import { formatSeconds } from "../../time/duration.ts";
+import { countText, formatBytes, groupDigits, nameList, timeText } from "../../text/text.ts";
 import { adviceLines } from "./cluster-advice.ts";
 import { notSeenLines } from "./cluster-findings.ts";
+import {
+  type DisplayState,
+  displayState,
+  groupStreams,
+  groupUnlistedStreams,
+  reasonText,
+  type StreamGroup,
+  stateLabels,
+} from "./cluster-stream-groups.ts";
 import type { Column } from "./fit-columns.ts";
 import { paint, terminalWidth } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
+import { wrapText } from "./wrap-text.ts";
 
 export interface StatusView {
   /** Lists healthy streams however many there are. */
@@ -53,55 +62,91 @@ export const lightMarks: Readonly<Record<Light, string>> = { green: "ok", yellow
 const markWidth = 4;
 const colors = { green: "green", yellow: "yellow", red: "red", unknown: "gray" } as const;
 
+/** A summary is meant to be read on one screen, so it is wrapped in a pipe too. */
+const pipedSummaryWidth = 80;
+
 /** The state of a cluster as text: problems first, then what could not be seen, and what to do. */
 export function renderClusterStatus(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
-  const { advice = null } = view;
-  const isBrief = advice !== null && !view.all && !view.explain;
-  const first = headline(status, clusterState, view);
-  const parts = isBrief
-    ? [`${first}\n${markOf(status.light, view)}  ${advice.cause}\n`, otherStreams(status, clusterState, advice, view)]
-    : [
-        `${first}\n${markOf(status.meta.light, view)}  Meta group: ${status.meta.reason}\n`,
-        servers(status, clusterState, view),
-        ...streams(status, clusterState, view),
-      ];
-  const lines = [
-    ...(advice === null ? warnings(status, clusterState) : []),
-    ...streamNotes(status),
-    ...notSeenLines(status.notSeen),
-    ...(advice === null ? planLines(status, clusterState) : [...adviceLines(advice), ""]),
-    `${asOf(clusterState)}${isBrief ? ` ${Flag.explain} shows more.` : ""}\n`,
-  ];
-  return shortIds([...parts.filter((part) => part !== ""), lines.join("\n")].join("\n"));
+  const { advice = null, width = terminalWidth() } = view;
+  const hasManyStreams = status.streams.length > shortList;
+  const hasUnhealthyStreams = status.streams.some(({ light }) => light !== "green");
+  const isSummary = !view.all && !view.explain && (advice !== null || (hasManyStreams && hasUnhealthyStreams));
+  if (!isSummary) return shortIds(renderTables(status, clusterState, view));
+  const summary = shortIds(renderSummary(status, clusterState, view));
+  return Number.isFinite(width) ? summary : wrapText(summary, pipedSummaryWidth);
 }
 
-/** The streams in trouble that the advice does not speak of. */
-function otherStreams(status: ClusterStatus, clusterState: ClusterState, advice: Advice, view: StatusView): string {
+function renderTables(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
+  const { advice = null } = view;
+  const tables = [
+    `${headline(status, clusterState, view)}\n${metaLine(status, view)}\n`,
+    servers(status, clusterState, view),
+    ...streams(status, clusterState, view),
+  ];
+  const lines = [
+    ...guidanceLines(status, clusterState, advice),
+    ...(advice === null ? [] : [""]),
+    `${asOf(clusterState)}\n`,
+  ];
+  return [...tables.filter((table) => table !== ""), lines.join("\n")].join("\n");
+}
+
+/** Only the problems, with similar streams grouped. One lost server fits a terminal of 80 by 24. */
+function renderSummary(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
+  const { advice = null } = view;
+  const causes =
+    advice === null
+      ? [metaLine(status, view), ...unhealthyServerLines(status, view)]
+      : [`${markOf(status.light, view)}  ${advice.cause}`];
+  const groups = advice === null ? groupStreams(status.streams) : groupsBesideAdvice(status, advice);
+  const lines = [
+    headline(status, clusterState, view),
+    ...causes,
+    ...groups.flatMap(({ light, summary, names }) => [
+      `${markOf(light, view)}  ${summary}`,
+      ...(names === null ? [] : [`${" ".repeat(markWidth)}  ${names}`]),
+    ]),
+    ...guidanceLines(status, clusterState, advice, { isCompact: true }),
+    `${asOf(clusterState)} Details: ${Flag.all} or ${Flag.explain}`,
+  ];
+  return `${lines.join("\n")}\n`;
+}
+
+/** Advice about failed servers names only a few streams. Other advice already describes the streams that it covers. */
+function groupsBesideAdvice({ streams: all }: ClusterStatus, advice: Advice): readonly StreamGroup[] {
+  if (advice.servers.length > 0) return [...groupUnlistedStreams(all, advice.streams), ...groupStreams(all)];
   const advised = new Set(advice.streams);
-  const others = status.streams.filter(
-    (one) => one.light !== "green" && (one.hint !== undefined || !advised.has(`${one.account}/${one.stream}`)),
+  return groupStreams(
+    all.filter(({ account, stream, hint }) => hint !== undefined || !advised.has(`${account}/${stream}`)),
   );
-  return streams({ ...status, streams: others }, clusterState, view).join("");
+}
+
+function guidanceLines(
+  status: ClusterStatus,
+  clusterState: ClusterState,
+  advice: Advice | null,
+  { isCompact = false } = {},
+): readonly string[] {
+  const notes = [...streamNotes(status), ...notSeenLines(status.notSeen)];
+  if (advice !== null) return [...notes, ...adviceLines(advice, { isCompact })];
+  return [...warnings(status, clusterState), ...notes, ...planLines(status, clusterState)];
+}
+
+const metaLine = ({ meta }: ClusterStatus, view: StatusView): string =>
+  `${markOf(meta.light, view)}  Meta group: ${meta.reason}`;
+
+/** Without system account credentials every server is unknown, which the blind spots report once. */
+function unhealthyServerLines(status: ClusterStatus, view: StatusView): readonly string[] {
+  const isBlind = status.servers.every(({ condition }) => condition === "unknown");
+  return status.servers
+    .filter(({ light }) => !isBlind && light !== "green")
+    .map(({ light, server, reason }) => `${markOf(light, view)}  Server ${server}: ${reason}`);
 }
 
 function headline(status: ClusterStatus, { later }: ClusterState, view: StatusView): string {
-  // A stream with healthy replicas can have other trouble: it was emptied, or its consumers deliver nothing.
-  const stateOf = ({ state, light }: StreamStatus): keyof typeof words =>
-    state === "healthy" && light !== "green" ? "other" : state;
-  const states = [
-    "gone",
-    "no-quorum",
-    "no-leader",
-    "blocked",
-    "other",
-    "leftover",
-    "unknown",
-    "short",
-    "healthy",
-  ] as const;
-  const counts = states.flatMap((state) => {
-    const count = status.streams.filter((stream) => stateOf(stream) === state).length;
-    return count === 0 ? [] : [`${groupDigits(count)} ${words[state]}`];
+  const counts = (Object.keys(stateLabels) as DisplayState[]).flatMap((state) => {
+    const count = status.streams.filter((stream) => displayState(stream) === state).length;
+    return count === 0 ? [] : [`${groupDigits(count)} ${stateLabels[state]}`];
   });
   const incomplete = later.accounts.some(({ inventory }) => !isKnown(inventory));
   const total = `${incomplete ? "at least " : ""}${countText(status.streams.length, "stream")}`;
@@ -119,18 +164,6 @@ function clusterNames({ servers: all, sight }: Probe): string {
   if (names.length === 0) return "Cluster";
   return `${names.length === 1 ? "Cluster" : "Clusters"} ${nameList(names)}`;
 }
-
-const words: Readonly<Record<StreamStatus["state"] | "other", string>> = {
-  gone: "gone",
-  "no-quorum": "without quorum",
-  "no-leader": "without a leader",
-  blocked: "blocked",
-  leftover: "left by a restore",
-  other: "in other trouble",
-  unknown: "unknown",
-  short: "short of a replica",
-  healthy: "healthy",
-};
 
 function servers(status: ClusterStatus, { later }: ClusterState, view: StatusView): string {
   const rows = later.servers.map((server, index): MarkedRow => {
@@ -163,7 +196,7 @@ function streams(status: ClusterStatus, { later }: ClusterState, view: StatusVie
   const rest = status.streams.length - listed.length;
   return [
     rows.length === 0 ? "" : markedTable(header, rows, view),
-    rest === 0 ? "" : `${healthyRest(rest, rows.length)} (${Flag.all} lists them).\n`,
+    rest === 0 ? "" : `${healthyRest(rest, rows.length)} (list with ${Flag.all}).\n`,
   ];
 }
 
@@ -172,10 +205,9 @@ function healthyRest(rest: number, listed: number): string {
   return `${countText(rest, "more stream")} ${rest === 1 ? "is" : "are"} healthy`;
 }
 
-function sentence({ state, reason, settled }: StreamStatus): string {
-  const works = state === "healthy" || state === "short";
-  const isNew = settled === false ? " (changed since the first probe)" : "";
-  return `${works ? "" : `${words[state].toUpperCase()}: `}${readableTimes(reason)}${isNew}`;
+function sentence(stream: StreamStatus): string {
+  const works = stream.state === "healthy" || stream.state === "short";
+  return `${works ? "" : `${stateLabels[stream.state].toUpperCase()}: `}${reasonText(stream)}`;
 }
 
 /** Warnings against harmful steps, for a status that has seen too little to give advice. */
@@ -184,18 +216,23 @@ function warnings(status: ClusterStatus, { later }: ClusterState): readonly stri
   const silent = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
   if (status.streams.some(({ state }) => state === "gone") && silent.length === 0) {
     lines.push(
-      "No missing server holds what is gone. Only a backup can bring it back, or the disk of a server that was removed.",
+      "The unavailable streams are not on any offline server. " +
+        "Restore them from a backup or from the disk of a removed server.",
     );
   }
   if (status.streams.some(({ state }) => state === "gone") && silent.length > 0) {
     const disks = silent.length === 1 ? `the disk of ${silent[0]}` : `the disks of ${nameList(silent)}`;
     lines.push(
-      `What is gone comes back with ${disks}. Keep ${silent.length === 1 ? "that disk" : "those disks"}: after a removal or an empty start, only backups have the R1 streams.`,
+      `Keep ${disks} to recover the unavailable streams. ` +
+        "If a server is removed or restarted with an empty store, its R1 streams can only be restored from a " +
+        "backup.",
     );
   }
   if (status.streams.some(({ state }) => state === "no-quorum")) {
     lines.push(
-      `Streams without quorum keep their messages on the servers that are up. Bring back ${silent.length > 0 ? nameList(silent) : "the others"} before you remove a server or scale a stream down.`,
+      "Streams without quorum still have their messages on the online servers. " +
+        `Restart ${silent.length > 0 ? nameList(silent) : "the offline servers"} before you remove a server or ` +
+        "scale down a stream.",
     );
   }
   return lines;
@@ -218,7 +255,8 @@ function streamNotes(status: ClusterStatus): readonly string[] {
   for (const { stream, hint = "" } of blocked.slice(0, shortList)) lines.push(`${stream} is blocked. ${suggest(hint)}`);
   for (const { stream, hint } of mirrors.slice(0, shortList)) {
     lines.push(
-      `${stream} may have messages that its origin has lost. Back it up, and make it again without its consumers:`,
+      `Mirror ${stream} may contain messages that its origin stream has lost. ` +
+        "Back up and recreate the mirror (its consumers will be deleted):",
       `  ${hint}`,
     );
   }
@@ -231,15 +269,12 @@ function planLines(status: ClusterStatus, { later }: ClusterState): readonly str
     (one) => one.light !== "green" && !("hint" in one) && !("state" in one && one.state === "leftover"),
   );
   if (status.light === "green" || !isPlanned || !isKnown(later.sight.system) || later.sight.standalone) return [];
-  return [`Next: ${suggest([suggested`relight cluster plan`])}. It shows the steps and changes nothing.`];
+  return ["To see the recovery steps, run:", `  ${suggest([suggested`relight cluster plan`])}`];
 }
 
 function asOf({ earlier, later }: ClusterState): string {
-  const probes =
-    earlier === null
-      ? "one probe"
-      : `two probes, ${formatSeconds((Date.parse(later.takenAt) - Date.parse(earlier.takenAt)) / 1000)} apart`;
-  return `As of ${timeText(later.takenAt)}, ${probes}.`;
+  const probes = earlier === null ? "1 probe" : "2 probes";
+  return `Checked at ${timeText(later.takenAt)} (${probes}).`;
 }
 
 /** A table whose rows begin with a coloured mark. */
