@@ -23,10 +23,10 @@ export function consumerConflicts(
 ): Refusal[] {
   const refusals: Refusal[] = [];
   const all = consumersThen(live, updates);
-  const remove = `Delete one that is not needed: ${shellCommand`nats consumer rm ${stream.name}`}`;
+  const remove = `Delete a consumer that is no longer needed: ${shellCommand`nats consumer rm ${stream.name}`}`;
   const most = Number(stream.max_consumers ?? -1);
   if (most > 0 && all.length > most && updates.some(({ action }) => action === "create")) {
-    const text = `the stream would have ${all.length} consumers, and max_consumers is ${most}`;
+    const text = `the stream would have ${all.length} consumers, but max_consumers is ${most}`;
     refusals.push({ code: "max-consumers", text, hint: remove });
   }
   for (const [index, one] of stream.retention === "workqueue" ? updates.entries() : []) {
@@ -36,7 +36,7 @@ export function consumerConflicts(
       subjectsOf(config).some((theirs) => filters.some((own) => subjectsOverlap(own, theirs))),
     );
     if (clash === undefined) continue;
-    const text = `consumers "${one.name}" and "${clash.name}" would get the same messages, which a work queue does not allow`;
+    const text = `consumers "${one.name}" and "${clash.name}" have overlapping filters, which a work queue does not allow`;
     refusals.push({ code: "work-queue", text, hint: remove });
   }
   const limits = Object.entries((stream.consumer_limits ?? {}) as Readonly<Record<string, number>>);
@@ -45,11 +45,11 @@ export function consumerConflicts(
   for (const { name, config } of tighter ? all : updates) {
     const beyond = limits.filter(([field, limit]) => limit > 0 && Number(config[field] ?? 0) > limit);
     if (beyond.length === 0) continue;
-    const text = `consumer "${name}" has more than the stream's consumer_limits allow: ${beyond.map(([field]) => field).join(", ")}`;
+    const text = `consumer "${name}" exceeds the stream's consumer_limits: ${beyond.map(([field]) => field).join(", ")}`;
     refusals.push({
       code: "consumer-limits",
       text,
-      hint: `Change it first: ${shellCommand`nats consumer edit ${stream.name} ${name}`}`,
+      hint: `Edit the consumer first: ${shellCommand`nats consumer edit ${stream.name} ${name}`}`,
     });
   }
   return refusals;

@@ -29,13 +29,13 @@ export async function executeUpdate(
   // The stream may have changed while the user confirmed the plan.
   const { config: now } = await api.streamInfo(stream);
   if (!isSame(before.config, now)) {
-    const message = `the configuration of "${stream}" was changed after the update was planned; nothing was sent`;
-    throw new RelightError("SOURCE_CHANGED", message, { context: { stream }, hint: "Run the command again." });
+    const message = `the configuration of "${stream}" changed after the update was planned, so the update was not applied`;
+    throw new RelightError("SOURCE_CHANGED", message, { context: { stream }, hint: "Rerun the command." });
   }
   try {
     if (plan.changesStream && !isSame(before.config, first)) {
       await api.updateStream(first).catch(ignoreTimeout);
-      done.push("its configuration");
+      done.push("stream configuration");
     }
     for (const { name, action, config: consumer } of plan.consumers) {
       const request = { stream_name: stream, config: consumer };
@@ -47,7 +47,7 @@ export async function executeUpdate(
   } catch (error) {
     if (!isRelightError(error)) throw error;
     const changed = done.length === 0 ? "nothing was changed" : `already changed: ${done.join(", ")}`;
-    throw new RelightError(error.code, `"${stream}" was not fully updated: ${error.message}; ${changed}`, {
+    throw new RelightError(error.code, `failed to complete the update of "${stream}": ${error.message}; ${changed}`, {
       cause: error,
       context: { ...error.context, stream, changed: done },
       hint: error.hint,
@@ -89,7 +89,7 @@ async function confirmUpdate(context: Context, api: JetStreamApi, plan: UpdatePl
   const ask = (): Promise<FoundSettings> => readUpdated(api, plan);
   const { info, wrong } = await until(context, timings.replication, ask, (found) => found.wrong.length === 0);
   if (wrong.length === 0) return info;
-  const message = `"${plan.stream}" was updated, but the server has other values for: ${wrong.join("; ")}`;
+  const message = `"${plan.stream}" was updated, but the server reports different values for: ${wrong.join("; ")}`;
   throw new RelightError("RESTORE_MISMATCH", message, { context: { stream: plan.stream, mismatches: wrong } });
 }
 
@@ -107,7 +107,7 @@ async function readUpdated(api: JetStreamApi, plan: UpdatePlan): Promise<FoundSe
     const found = consumers.find((consumer) => consumer.name === name);
     const fields = found
       ? differingFields(comparedConsumer(found.config, info.config), comparedConsumer(config, info.config))
-      : ["it is missing"];
+      : ["not found"];
     if (fields.length > 0) wrong.push(`consumer "${name}" (${fields.join(", ")})`);
   }
   return { info, wrong };

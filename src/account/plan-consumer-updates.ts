@@ -37,14 +37,14 @@ export function planConsumerUpdates(
     const sent = consumerToSend(name, given, stream, version);
     notes.push(...sent.notes);
     if (sent.refusal !== undefined) {
-      const hint = "Restore to a newer server, or leave the consumer out of the backup.";
+      const hint = "Restore to a newer server, or remove the consumer from the backup.";
       refusals.push({ code: "consumer", text: `consumer "${name}": ${sent.refusal}`, hint });
       continue;
     }
     const config = withExistingStart(info?.config, sent.config);
     if (live.missing.includes(name)) {
-      const hint = "Bring its server back, then run the command again.";
-      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but does not answer`, hint });
+      const hint = "Start the server that hosts the consumer, then rerun the command.";
+      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but did not respond`, hint });
       continue;
     }
     if (!info) {
@@ -64,7 +64,7 @@ export function planConsumerUpdates(
   }
   const others = [...present.keys(), ...live.missing].filter((name) => !wanted.some((one) => one.name === name));
   const durable = others.filter((name) => present.get(name)?.config.durable_name !== undefined || !present.has(name));
-  if (durable.length > 0) notes.push(`consumers that are not in the backup stay unchanged: ${durable.join(", ")}`);
+  if (durable.length > 0) notes.push(`skipped consumers that are not in the backup: ${durable.join(", ")}`);
   return { updates, changes, notes, losses, refusals };
 }
 
@@ -98,10 +98,10 @@ function fixedFieldsRefusal(
   const listens = fixed.length === 1 && fixed[0] === "deliver_subject" && bound === true;
   return {
     code: "consumer-fixed",
-    text: `consumer "${name}": ${fixed.join(", ")} cannot be changed${listens ? " while a client is subscribed to it" : ""}`,
+    text: `consumer "${name}": ${fixed.join(", ")} cannot be changed${listens ? " while a client is subscribed" : ""}`,
     hint: listens
-      ? "Stop that client, then run the command again."
-      : `Delete the consumer (${shellCommand`nats consumer rm ${stream} ${name}`}) and run the command again: it creates the consumer, which starts where its deliver policy says.`,
+      ? "Stop the subscribed client, then rerun the command."
+      : `Delete the consumer (${shellCommand`nats consumer rm ${stream} ${name}`}) and rerun the command. The recreated consumer will start according to its deliver policy.`,
   };
 }
 
@@ -112,18 +112,16 @@ function consumerLosses(info: ConsumerInfo, before: Fields, after: Fields): Upda
     void losses.push({ by, messages: null, text: `consumer "${info.name}": ${text}` });
   const gone = uncovered(subjectsOf(before), subjectsOf(after));
   if (gone.length > 0) {
-    add(
-      `it no longer receives all messages of ${gone.join(", ")}; messages that no other consumer waits for are deleted`,
-    );
+    add(`the new filter no longer covers ${gone.join(", ")}, so messages that no other consumer needs will be deleted`);
   }
   const [most = Number.POSITIVE_INFINITY, times = Number.POSITIVE_INFINITY] = [before.max_deliver, after.max_deliver];
   if (Number(times) < Number(most) && info.num_ack_pending > 0) {
-    add(`max_deliver ${times}: unacknowledged messages that were delivered that often are not delivered again`);
+    add(`unacknowledged messages that have reached the new max_deliver (${times}) will not be redelivered`);
   }
   const [idle = Number.POSITIVE_INFINITY, now] = [before.inactive_threshold, after.inactive_threshold];
   if (now !== undefined && Number(now) < Number(idle)) {
     add(
-      `inactive_threshold ${Number(now) / 1e9} s: the server deletes it and its position if no client uses it for that long`,
+      `the server will delete the consumer and its position after ${Number(now) / 1e9} s of inactivity (inactive_threshold)`,
     );
   }
   return losses;

@@ -41,17 +41,17 @@ export function planStreamLosses(
   }
   deletes("max_msgs_per_subject", measured.overEach ?? 0, `max_msgs_per_subject ${each}`);
   if (measured.overEach === null) {
-    const text = `max_msgs_per_subject ${each} may delete messages; there are too many subjects to count them from here`;
+    const text = `max_msgs_per_subject ${each} may delete messages (count unknown: too many subjects)`;
     losses.push({ by: "max_msgs_per_subject", messages: null, text });
   }
   deletes("max_age", measured.tooOld ?? 0, `max_age ${age / 1e9} s`);
   if (measured.tooOld === null) {
-    const text = `max_age ${age / 1e9} s deletes older messages; to count them, this user must be able to read them from here`;
+    const text = `max_age ${age / 1e9} s deletes older messages (count unknown: this user cannot read the messages over this connection)`;
     losses.push({ by: "max_age", messages: null, text });
   }
   if (measured.outlived !== undefined) {
     const { messages, whole } = measured.outlived;
-    const text = `allow_msg_ttl deletes ${whole ? "" : "at least "}${groupDigits(messages)} of ${countText(all, "message")}, because their TTL has expired`;
+    const text = `allow_msg_ttl deletes ${whole ? "" : "at least "}${groupDigits(messages)} of ${countText(all, "message")} whose TTL has expired`;
     if (messages > 0 || !whole) losses.push({ by: "allow_msg_ttl", messages, text });
   }
   if (config.retention === "interest" && !removesAcknowledged(before) && all > 0) {
@@ -62,20 +62,20 @@ export function planStreamLosses(
       ...created.map((one) => (waitsForAll(one.config) ? all : 0)),
     );
     const gone = Math.max(0, all - waiting);
-    const text = `retention interest deletes up to ${groupDigits(gone)} of ${countText(all, "message")}, because no consumer waits for them`;
+    const text = `interest retention deletes up to ${groupDigits(gone)} of ${countText(all, "message")} that no consumer needs`;
     if (gone > 0) losses.push({ by: "retention", messages: gone, text });
   }
   losses.push(...lostSubjects(before, config));
   const left = copiedFrom(before).filter((origin) => !copiedFrom(config).includes(origin));
   if (left.length > 0) {
     const by = before.mirror ? "mirror" : "sources";
-    losses.push({ by, messages: null, text: `${by}: the stream stops copying from ${left.join(", ")}` });
+    losses.push({ by, messages: null, text: `${by}: the stream will stop copying from ${left.join(", ")}` });
   }
   if (config.sealed === true && before.sealed !== true) {
     losses.push({
       by: "sealed",
       messages: null,
-      text: "sealed: the stream never accepts messages again",
+      text: "sealed: the stream will permanently reject new messages",
     });
   }
   return losses;
@@ -91,7 +91,7 @@ function refusesMore({ config: before, state }: StreamInfo, config: StreamConfig
     .map((field) => ({
       by: field,
       messages: null,
-      text: `${field} ${config[field]}: the stream is full, and with discard "new" it refuses new messages`,
+      text: `${field} ${config[field]}: the stream will be full and will reject new messages (discard "new")`,
     }));
 }
 
@@ -101,6 +101,6 @@ const copiedFrom = ({ mirror, sources }: StreamConfig): readonly string[] =>
 function lostSubjects(before: StreamConfig, after: StreamConfig): UpdateLoss[] {
   const gone = uncovered(before.subjects ?? [], after.subjects ?? [after.name]);
   if (gone.length === 0) return [];
-  const text = `subjects: the stream no longer stores all new messages to ${gone.join(", ")}; stored messages stay`;
+  const text = `subjects: the stream will no longer fully cover ${gone.join(", ")} (existing messages are kept)`;
   return [{ by: "subjects", messages: null, text }];
 }

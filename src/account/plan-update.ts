@@ -79,7 +79,7 @@ export function planUpdate(
     consumers: consumers.updates,
     changes,
     notes: [
-      ...(forGood.length > 0 ? [`cannot be undone by a later update: ${forGood.join(", ")}`] : []),
+      ...(forGood.length > 0 ? [`irreversible changes: ${forGood.join(", ")}`] : []),
       ...planned.notes.map((note) => `differs from the backup: ${note}`),
       ...consumers.notes,
     ],
@@ -96,8 +96,11 @@ function streamRefusals(
   target: RestoreTarget,
 ): Refusal[] {
   const { info } = live;
-  const edit = `Change the settings that you need by hand: ${shellCommand`nats stream edit ${config.name}`}`;
-  const refusals = configRefusals(config, target, { config: edit, subjects: "Change the subjects of one of them." });
+  const edit = `Edit the stream manually: ${shellCommand`nats stream edit ${config.name}`}`;
+  const refusals = configRefusals(config, target, {
+    config: edit,
+    subjects: "Change the subjects of one of the overlapping streams.",
+  });
   refusals.push(...sourceRefusals(backup, target.version));
   // Ignore limits that the stream already exceeds: other settings can still change.
   const facts = { decodedBytes: info.state.bytes, consumers: [] };
@@ -108,8 +111,8 @@ function streamRefusals(
   if (moves && target.clustered && differs("num_replicas", info.config, config)) {
     refusals.push({
       code: "move-and-scale",
-      text: "a server cannot change placement and num_replicas in one update",
-      hint: `Run the command with ${Flag.replicas} ${info.config.num_replicas ?? 1} first, and again without it after the stream has moved.`,
+      text: "placement and num_replicas cannot be changed in the same update",
+      hint: `Run the command with ${Flag.replicas} ${info.config.num_replicas ?? 1} first. After the stream has moved, rerun without that flag.`,
     });
   }
   // Only a restore has the option --config.
@@ -122,10 +125,10 @@ const differs = (field: string, before: StreamConfig, after: StreamConfig): bool
 function fixedFieldsRefusal(stream: string, fixed: readonly string[]): Refusal {
   return {
     code: "fixed",
-    text: `these settings of an existing stream cannot be changed: ${fixed.join("; ")}`,
+    text: `cannot change these settings on an existing stream: ${fixed.join("; ")}`,
     hint:
-      `Restore the stream with ${Flag.ifExists} replace, which replaces it with the backup after a safety backup. To keep its ` +
-      `current messages, back them up and restore them with these settings: ${shellCommand`relight stream backup ${stream} ./now`}, then ` +
+      `Pass ${Flag.ifExists} replace to replace the stream after a safety backup. To keep the ` +
+      `current messages, back up the stream and restore it with the new settings: ${shellCommand`relight stream backup ${stream} ./now`}, then ` +
       `relight stream restore ./now --config <backup.json or stream_${stream}.json of this backup> ${Flag.ifExists} replace.`,
   };
 }
@@ -149,13 +152,15 @@ function lostPositions({ info, consumers }: LiveStream, config: StreamConfig, ve
         const text = lostState(consumer, alone, version);
         if (text === undefined) return [];
         const edit = shellCommand`nats consumer edit ${before.name} ${consumer.name} --replicas ${had}`;
-        return [lossOf(consumer, `num_replicas ${gets}: ${text}${alone ? `; to keep them, first run: ${edit}` : ""}`)];
+        return [
+          lossOf(consumer, `num_replicas ${gets}: ${text}${alone ? `. To prevent this, first run: ${edit}` : ""}`),
+        ];
       });
   }
   const moves = fields.includes("placement") && config.placement != null;
   if (!moves || had > 1 || isAtLeast(version, 2, 11)) return [];
   return consumers.map((consumer) =>
-    lossOf(consumer, "placement: it may start from the beginning after its stream has moved"),
+    lossOf(consumer, "placement: the consumer may restart from the first message after the stream moves"),
   );
 }
 
@@ -167,6 +172,7 @@ const lossOf = ({ name }: ConsumerInfo, text: string): UpdateLoss => ({
 
 function lostState(consumer: ConsumerInfo, alone: boolean, version: ServerVersion): string | undefined {
   const { num_ack_pending: pending, delivered } = consumer;
-  if (alone && !isAtLeast(version, 2, 10)) return delivered.stream_seq > 0 ? "it starts from the beginning" : undefined;
-  return pending > 0 ? `its ${pending} unacknowledged messages may not be delivered again` : undefined;
+  if (alone && !isAtLeast(version, 2, 10))
+    return delivered.stream_seq > 0 ? "the consumer will restart from the first message" : undefined;
+  return pending > 0 ? `${countText(pending, "unacknowledged message")} may not be redelivered` : undefined;
 }

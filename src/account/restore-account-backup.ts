@@ -96,7 +96,7 @@ export async function restoreAccountBackup(
   const { streams, failures, passedOver } = await readAccountBackup(path);
   const ofStore = storeNotes(path, streams);
   tell([...passedOverNotes(passedOver), ...ofStore]);
-  if (update && ofStore.length > 0) tell([`${Flag.updateStreams} edits streams only from such a backup.`]);
+  if (update && ofStore.length > 0) tell([`${Flag.updateStreams} requires a backup, not a server's store directory.`]);
   for (const failure of failures) onEvent({ kind: "unreadable", failure });
   const updated = await updateExisting(() => updateSources(streams));
   const sources = directorySources(without(streams, updated));

@@ -67,7 +67,7 @@ export async function restoreConfiguration(
     capacity: 1,
     work: async ({ stored }) => {
       if (options.signal?.aborted)
-        throw new RelightError("CANCELLED", "the restore was cancelled; streams that are already restored stay");
+        throw new RelightError("CANCELLED", "the restore was cancelled (streams that were already restored are kept)");
       let result: ConfigurationRestoreResult;
       try {
         result = await restoreOne(session, stored, { ...options, restored, watched, target, safety });
@@ -114,15 +114,19 @@ async function restoreOne(
   if (existing && ifExists === "fail") {
     throw new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, {
       context: { stream },
-      hint: `Pass ${Flag.updateStreams} to edit its configuration in place so that it matches the backup.`,
+      hint: `Pass ${Flag.updateStreams} to update the existing stream's configuration to match the backup.`,
     });
   }
   if (stored.data) return restoreData(session, stored, options);
   if (existing) {
-    throw new RelightError("RESTORE_REFUSED", `"${stream}" exists, and the backup has no messages for it`, {
-      context: { stream },
-      hint: `Pass ${Flag.updateStreams} to apply the settings of the backup and keep its messages.`,
-    });
+    throw new RelightError(
+      "RESTORE_REFUSED",
+      `stream "${stream}" already exists, and the backup contains only its configuration`,
+      {
+        context: { stream },
+        hint: `Pass ${Flag.updateStreams} to apply the configuration from the backup and keep the existing messages.`,
+      },
+    );
   }
   const refusal = (await findCreationRefusals({ signal: options.signal }, session, [stream])).get(stream);
   if (refusal) throw refusal;
@@ -131,7 +135,7 @@ async function restoreOne(
     return {
       stream,
       status: "planned",
-      changes: [`would be created, without messages`, ...changes, ...consumerNames(stored)],
+      changes: ["will be created empty", ...changes, ...consumerNames(stored)],
     };
   }
   await session.api.createStream(config);
@@ -159,7 +163,7 @@ async function restoreData(
       // The stream has another name if it was restored next to an existing one.
       const consumers = await restoreConsumers(session, stored, result.stream);
       const { safety } = result.done;
-      const before = safety === undefined ? [] : [`the replaced stream is backed up in ${safety}`];
+      const before = safety === undefined ? [] : [`saved the previous state in ${safety}`];
       const messages = result.done.info.state.messages;
       return {
         stream,
@@ -173,7 +177,7 @@ async function restoreData(
         stream,
         status: "planned",
         changes: [
-          `would be restored with ${result.plan.expected.messages} messages`,
+          `will be restored with ${countText(result.plan.expected.messages, "message")}`,
           ...result.plan.changes,
           ...result.plan.warnings,
         ],
@@ -182,7 +186,7 @@ async function restoreData(
     case "refused":
       throw result.error;
     default:
-      throw new RelightError("INTERNAL", `restore of "${stream}" gave no result`);
+      throw new RelightError("INTERNAL", `restore of "${stream}" returned no result`);
   }
 }
 
@@ -201,7 +205,7 @@ async function restoreConsumers({ api }: Session, stored: StoredConfiguration, s
       await api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request);
     } catch (error) {
       if (!isRelightError(error)) throw error;
-      const message = `"${stream}" exists now, but without its consumer "${name}": ${error.message}`;
+      const message = `created stream "${stream}", but failed to create consumer "${name}": ${error.message}`;
       const { context, hint } = error;
       throw new RelightError(error.code, message, { cause: error, context, hint });
     }
@@ -211,7 +215,7 @@ async function restoreConsumers({ api }: Session, stored: StoredConfiguration, s
 }
 
 const consumerNames = (stored: StoredConfiguration): string[] =>
-  stored.consumers.map((consumer) => `consumer "${consumer.name}" would be created`);
+  stored.consumers.map((consumer) => `consumer "${consumer.name}" will be created`);
 
 /** The configuration of a stream without messages. Throws RESTORE_REFUSED if the server would refuse it. */
 function plannedConfig(
@@ -226,13 +230,13 @@ function plannedConfig(
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
   const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);
   const hints = {
-    config: `Create it by hand: ${shellCommand`nats stream add ${backup.name}`}`,
-    subjects: "Change the subjects of one of them.",
+    config: `Create the stream manually: ${shellCommand`nats stream add ${backup.name}`}`,
+    subjects: "Change the subjects of one of the overlapping streams.",
   };
   const refusals = [...configRefusals(config, target, hints), ...sourceRefusals(backup, target.version)];
   if (refusals.length === 0) return { config, changes };
   const reasons = refusals.map(({ text }) => text).join("; ");
-  throw new RelightError("RESTORE_REFUSED", `"${backup.name}" is not created: ${reasons}`, {
+  throw new RelightError("RESTORE_REFUSED", `cannot create stream "${backup.name}": ${reasons}`, {
     context: { stream: backup.name, refusals: refusals.map(withCure) },
     hint: refusals.map(({ hint }) => hint).join(" "),
   });

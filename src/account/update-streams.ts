@@ -109,7 +109,7 @@ async function updateOne(
     plan = planUpdate(wanted, live, target, { planned, measured });
     const { messages } = info.state;
     if (plan.action === "refuse") throw refused(plan);
-    const changes = said(plan, "would be lost", source);
+    const changes = said(plan, "possible data loss", source);
     if (options.dryRun) {
       const result = { stream, status: "planned", changes, losses: lossesOf(plan), messages } as const;
       return { result, info: { ...info, config: plan.config } };
@@ -117,7 +117,12 @@ async function updateOne(
     if (plan.action === "unchanged") return { result: { stream, status: "unchanged", changes, messages }, info };
     if (plan.losses.length > 0 && !(await options.agree?.(plan))) throw notAgreed(plan);
     const now = await executeUpdate(options, api, plan, info);
-    const result = { stream, status: "updated", changes: said(plan, "lost", source), losses: lossesOf(plan) } as const;
+    const result = {
+      stream,
+      status: "updated",
+      changes: said(plan, "accepted data loss", source),
+      losses: lossesOf(plan),
+    } as const;
     return { result: { ...result, messages: now.state.messages }, info: now };
   } catch (error) {
     if (options.signal?.aborted) throw cancelled();
@@ -128,7 +133,7 @@ async function updateOne(
 }
 
 const cancelled = (): RelightError =>
-  new RelightError("CANCELLED", "the update was cancelled; streams already updated stay");
+  new RelightError("CANCELLED", "the update was cancelled (completed updates are kept)");
 
 const lossesOf = ({ losses }: UpdatePlan): UpdateResult["losses"] => (losses.length > 0 ? losses : undefined);
 
@@ -147,7 +152,7 @@ const lacksSubjects = ({ error }: UpdateResult): boolean => {
 function refused({ stream, refusals }: UpdatePlan): RelightError {
   return new RelightError(
     "RESTORE_REFUSED",
-    `"${stream}" is not updated: ${refusals.map(({ text }) => text).join("; ")}`,
+    `cannot update stream "${stream}": ${refusals.map(({ text }) => text).join("; ")}`,
     {
       context: { stream, refusals: refusals.map(withCure) },
       hint: [...new Set(refusals.map(({ hint }) => hint))].join(" "),
@@ -158,10 +163,10 @@ function refused({ stream, refusals }: UpdatePlan): RelightError {
 function notAgreed({ stream, losses }: UpdatePlan): RelightError {
   return new RelightError(
     "RESTORE_REFUSED",
-    `"${stream}" is not updated, because the update would lose data: ${losses.map(({ text }) => text).join("; ")}`,
+    `stream "${stream}" was not updated because the update would lose data: ${losses.map(({ text }) => text).join("; ")}`,
     {
       context: { stream, losses },
-      hint: `Show the whole plan with ${Flag.dryRun}. To accept it, pass ${Flag.yes}.`,
+      hint: `Pass ${Flag.dryRun} to review the plan, or ${Flag.yes} to accept the data loss.`,
     },
   );
 }
@@ -186,5 +191,5 @@ export const configurationSources = (streams: readonly StoredConfiguration[]): U
   streams.map(({ config, consumers, data }) => ({
     config,
     consumers: () => consumers,
-    note: data ? "its messages were not restored: only the settings of an existing stream are updated" : undefined,
+    note: data ? "messages were not restored (only the configuration of an existing stream is updated)" : undefined,
   }));

@@ -68,7 +68,7 @@ export async function restoreSources(
   const count = total ?? (choices.ifExists === "merge" ? streams : sources).length;
   for (const flag of ["config", "as"] as const) {
     if (choices[flag] !== undefined && count !== 1)
-      throw new RelightError("USAGE", `--${flag} is for one stream, and these are ${count}`);
+      throw new RelightError("USAGE", `--${flag} requires exactly one stream, but ${count} are selected`);
   }
   const placeOf = withFirst(first, total === undefined ? streams : undefined);
   onEvent({ kind: "starting", isJob: streams.length > 1 && !dryRun, streams: streams.length });

@@ -80,7 +80,8 @@ export async function restoreWithoutWaiting(
       ? await planMerges(job, ground)
       : [await planRestores(job, { ...ground, target: await findLeftovers(job, ground, names) })];
   const asked = works.flatMap((work) => work.asked);
-  if (asked.length > 0 && agree && !(await agree(asked))) throw new RelightError("CANCELLED", "nothing was changed");
+  if (asked.length > 0 && agree && !(await agree(asked)))
+    throw new RelightError("CANCELLED", "cancelled, nothing was changed");
   for (const work of works) await job.run(withMqttCheck(job, target.clustered, work));
   return job.reportedResults;
 }

@@ -24,24 +24,24 @@ export function registerAccountRestore(parent: Command): void {
   const command = addRestoreOptions(
     parent
       .command("restore <dir>")
-      .summary("restore every stream of an account backup")
+      .summary("restore all streams from an account backup")
       .description(
-        "Restores an account backup in either layout: a directory for each stream, or the files of the older nats CLI, whose\n" +
-          "checksums are verified before anything is changed. Every stream has a result of its own.",
+        "Restores an account backup and reports a result for each stream. Supports both one directory per stream and the\n" +
+          "legacy nats CLI layout. Checksums of the legacy layout are verified before any changes are made.",
       )
       .addOption(flagOption("updateStreams")),
     {
-      yes: `with ${Flag.updateStreams} or ${Flag.ifExists} merge: do what the plan says without asking (see ${Flag.dryRun})`,
+      yes: `skip the confirmation prompt of ${Flag.updateStreams} and ${Flag.ifExists} merge (preview with ${Flag.dryRun})`,
     },
   )
-    .addOption(dryRunOption("verify everything and say what would happen; change nothing"))
+    .addOption(dryRunOption("verify the backup and show the plan without making changes"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
         "  relight account restore ./all\n" +
         "  relight account restore ./all --if-exists skip --json\n" +
         "  relight account restore ./config --update-streams --dry-run\n" +
-        "\nExit codes: 0 all restored, 3 some failed, 1 all failed, 13 the backup is damaged, 14 server unreachable.\n",
+        "\nExit codes: 0 all restored, 3 some failed, 1 all failed, 13 backup damaged, 14 server unreachable.\n",
     );
   addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) =>
     performCommand(command, {

@@ -68,17 +68,17 @@ export function registerRepositoryRestore(parent: Command): void {
           .command("restore")
           .argument("<snapshot>", "", snapshotName)
           .argument("[streams...]", "", streamInRepository)
-          .summary("restore streams from a repository, as of any moment")
+          .summary("restore streams from a snapshot or a point in time")
           .description(
-            "Restores the streams of a snapshot, or the named ones, as `relight stream restore` does. `latest` selects the\n" +
-              "last backup of each stream. With --at, new messages are exact to that time. Deletions and\n" +
-              "consumers are those of the backup before it, and a warning names what may differ.",
+            "Restores all streams in a snapshot, or only the specified streams. `latest` selects the most recent backup of\n" +
+              "each stream. With --at, messages are restored up to the exact time. Deletions and consumer state come from\n" +
+              "the preceding backup, and a warning lists possible differences.",
           )
-          .addOption(flagOption("at", "use this time instead of the snapshot's, e.g. '10m ago' or 14:02")),
+          .addOption(flagOption("at", "restore to this point in time, e.g. '10m ago' or 14:02")),
       ),
       {
-        safety: "the current one",
-        yes: `with ${Flag.ifExists} merge or ${Flag.allAccounts}: do not ask`,
+        safety: "the current directory",
+        yes: `skip the confirmation prompt of ${Flag.ifExists} merge and ${Flag.allAccounts}`,
       },
     ),
   )
@@ -89,7 +89,7 @@ export function registerRepositoryRestore(parent: Command): void {
     .addOption(flagOption("lost").conflicts(["at", "shard"]))
     .addOption(toSiteOption())
     .addOption(flagOption("salvage"))
-    .addOption(dryRunOption("say what would happen; change nothing"))
+    .addOption(dryRunOption("show the plan without making changes"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -101,8 +101,8 @@ export function registerRepositoryRestore(parent: Command): void {
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
         "  relight restore latest ORDERS --last-seq 4711 --subject 'eu.>' --as EU\n" +
         "  relight restore latest --shard 0/4\n" +
-        "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password. After 1, 11, 14 and 130,\n" +
-        "run a shard again. After 3, it has restored all that it can.\n",
+        "\nExit codes: same as relight stream restore, plus 10 repository not found, 12 wrong password. Rerun a shard\n" +
+        "that exits with 1, 11, 14 or 130. A shard that exits with 3 has restored everything it can.\n",
     );
   addSiteRestoreOptions(addConnectionOptions(addRestoreShardOptions(command))).action(
     (snapshot: string, streams: readonly string[], flags: Flags) => {
@@ -130,10 +130,10 @@ export function registerRepositoryRestore(parent: Command): void {
 
 function checkFlags(command: Command, { shard, lost, ifExists }: Flags): void {
   if (lost && (command.args[0] !== "latest" || ifExists !== "merge"))
-    throw new RelightError("USAGE", `${Flag.lost} needs the snapshot \`latest\`, and ${Flag.ifExists} merge`);
+    throw new RelightError("USAGE", `${Flag.lost} requires the snapshot \`latest\` and ${Flag.ifExists} merge`);
   checkSiteRestoreFlags(command);
   if (shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli")) return;
-  throw new RelightError("USAGE", `${Flag.restoreId} and ${Flag.waitForShards} need ${Flag.shard}`);
+  throw new RelightError("USAGE", `${Flag.restoreId} and ${Flag.waitForShards} require ${Flag.shard}`);
 }
 
 /** The arguments of `relight restore`. */
@@ -240,8 +240,8 @@ async function restoreAll(
 
 async function confirmSite(signal: AbortSignal): Promise<boolean> {
   if (process.stdin.isTTY) return await confirm([], signal);
-  throw new RelightError("USAGE", "the restore of a site asks first, and there is no terminal; nothing was changed", {
-    hint: `Run it again with ${Flag.yes}.`,
+  throw new RelightError("USAGE", "restoring all accounts requires confirmation, but stdin is not a terminal", {
+    hint: `Nothing was changed. Pass ${Flag.yes} to skip the confirmation prompt.`,
   });
 }
 
@@ -252,15 +252,15 @@ export function registerExportDirectory(parent: Command): void {
       .argument("<snapshot>", "", snapshotName)
       .argument("<dir>", "", localDirectory)
       .argument("[streams...]", "", streamInRepository)
-      .summary("write streams as ordinary backup directories")
+      .summary("export streams as backup directories")
       .description(
-        "Writes each stream into <dir>/<stream>. `nats stream restore` and all `relight archive` commands can read it.",
+        "Exports each stream to <dir>/<stream>, in a format that `nats stream restore` and all `relight archive` commands can read.",
       ),
   )
     .addOption(flagOption("at"))
-    .addOption(flagOption("force", "replace existing backups of these streams in the directory"))
+    .addOption(flagOption("force", "overwrite existing backups of the same streams in the directory"))
     .addOption(flagOption("salvage"))
-    .addOption(dryRunOption("say what would be written; write nothing"))
+    .addOption(dryRunOption("list the streams to export without writing any files"))
     .addOption(progressOption())
     .addOption(jsonOption());
   command.addHelpText(
@@ -294,8 +294,8 @@ export function registerExportDirectory(parent: Command): void {
       renderer: {
         text: ({ names, lost, warnings }) => {
           printWarnings(warnings);
-          if (dryRun) return printText(`Would write into ${directory}: ${names.join(", ")}\n`);
-          printText(`${countText(names.length, "stream")} written into ${directory}\n`);
+          if (dryRun) return printText(`Streams to export to ${directory} (dry run): ${names.join(", ")}\n`);
+          printText(`Exported ${countText(names.length, "stream")} to ${directory}\n`);
           printLost(lost);
         },
         json: ({ names, lost, warnings }, exitCode) => {

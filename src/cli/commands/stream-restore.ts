@@ -28,13 +28,14 @@ export function registerStreamRestore(parent: Command): void {
         .command("restore <dir>")
         .summary("restore one stream, or every stream in a directory")
         .description(
-          "Restores a backup of Relight or of any `nats` CLI: a stream's directory, a directory of those (origins before their\n" +
-            "mirrors and sources), or the .tgz of the older layout. The restore is planned first, and the archive is proven before the\n" +
-            "stream appears. Afterwards the stream is compared with the archive. A restore that fails removes only what it created.",
+          "Restores a backup created by Relight or any version of the `nats` CLI. <dir> can be one stream's backup directory, a\n" +
+            "directory of stream backups, or a legacy .tgz file. Origin streams are restored before streams that copy from them.\n" +
+            "The archive is verified before the stream is created, and the restored stream is compared with the archive.\n" +
+            "A failed restore rolls back only its own changes.",
         ),
     ),
   )
-    .addOption(dryRunOption("prove the archive and say what would happen; change nothing"))
+    .addOption(dryRunOption("verify the archive and show the plan without making changes"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -42,7 +43,7 @@ export function registerStreamRestore(parent: Command): void {
         "  relight stream restore ./orders --dry-run\n" +
         "  relight stream restore ./orders --as ORDERS_CHECK --before 2h\n" +
         "  relight stream restore ./orders --replicas 1 --if-exists replace\n" +
-        "\nExit codes: 0 restored and verified, 1 failed or refused, 3 some of several streams failed, 13 the archive is\n" +
+        "\nExit codes: 0 restored and verified, 1 failed or rejected, 3 some streams failed, 13 archive\n" +
         "damaged, 14 server unreachable, 130 cancelled.\n",
     );
   addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) =>

@@ -20,9 +20,13 @@ export function printLateShards(late: readonly LateShard[], { withHint = true } 
   const [first] = late;
   if (first === undefined) return;
   for (const one of late.slice(0, mostShown)) printWarning(`${lateShardText(one)}\n`);
-  if (late.length > mostShown) printWarning(`the same for ${countText(late.length - mostShown, "more shard")}\n`);
+  if (late.length > mostShown)
+    printWarning(`backups are also overdue for ${countText(late.length - mostShown, "more shard")}\n`);
   const command = suggested`relight backup --shard ${shardText(first.shard)}`;
-  if (withHint) printMessage(suggest(hintWith`Run each shard that is not running now, such as: ${command}\n`));
+  if (withHint)
+    printMessage(
+      suggest(hintWith`Run a backup for each shard that is not currently running, for example: ${command}\n`),
+    );
 }
 
 /** Says so if `wanted` is the id of a shard's snapshot, which nobody should take for a backup of everything. */
@@ -31,13 +35,13 @@ export async function printShardOnly(catalogue: Catalogue, wanted: string): Prom
   const { shard, time } = await findSnapshot(catalogue, wanted);
   if (shard === undefined) return;
   printMessage(
-    `This snapshot has only the streams of shard ${shardText(shard)}. For all streams, give latest or a time, such as ${time.toISOString()}.\n`,
+    `This snapshot contains only the streams of shard ${shardText(shard)}. To select all streams, specify latest or a time, such as ${time.toISOString()}.\n`,
   );
 }
 
 /** The last line of a shard's restore: success of one shard is not the end of the restore. */
 export function printUnfinishedShards({ index: own, count, unfinished }: ShardJson): void {
   const others = unfinished.filter((index) => index !== own).map((index) => shardText({ index, count }));
-  if (others.length > 0) printMessage(`Shards that are not done yet: ${shortNameList(others)}\n`);
-  else if (unfinished.length === 0) printMessage("All shards are done.\n");
+  if (others.length > 0) printMessage(`Unfinished shards: ${shortNameList(others)}\n`);
+  else if (unfinished.length === 0) printMessage("All shards have finished.\n");
 }

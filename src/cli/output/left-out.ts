@@ -14,7 +14,9 @@ export const lostJson = ({ error, ...range }: LostMessages): LostJson[number] =>
 
 export function printGone(entries: readonly Pick<StreamEntry, "stream">[]): void {
   const names = nameList(entries.map(({ stream }) => stream));
-  printMessage(`Left out, because the account no longer had them: ${names}. Name them to get their last backups.\n`);
+  printMessage(
+    `Skipped deleted streams: ${names}. To restore a deleted stream from its last backup, specify its name.\n`,
+  );
 }
 
 /** Names each stream, on stderr. */
@@ -30,6 +32,8 @@ export const exitCodeOfExpired = (streams: readonly StreamName[]): ExitCode =>
 
 export function printLost(lost: readonly LostMessages[]): void {
   for (const { stream, first, last, messages, error } of lost) {
-    printText(`LOST    ${stream}: ${countText(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
+    printText(
+      `LOST    ${stream}: ${countText(messages, "message")} (sequences ${first} to ${last}): ${error.message}\n`,
+    );
   }
 }

@@ -88,8 +88,8 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
       else {
         const refused = countText(restored.plan.streams.filter(({ action }) => action === "refuse").length, "stream");
         printNotice({
-          text: "the site cannot hold it all, so nothing was changed",
-          hint: `Follow the hints above. To restore all but ${refused} now, pass ${Flag.whatFits}.`,
+          text: "the target site cannot host all streams, so nothing was changed",
+          hint: `Follow the hints above. To skip ${refused} and restore the rest now, pass ${Flag.whatFits}.`,
         });
       }
       printEnd(restored, dryRun);
@@ -105,10 +105,13 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
 }
 
 function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): void {
-  if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no stream, so "latest" is the one before them.\n`);
+  if (lostAt)
+    printMessage(
+      `Backups since ${timeText(lostAt)} contain no streams. Using the last backup before that time as "latest".\n`,
+    );
   if (lost.length === 0) return;
   printMessage(
-    `A backup ran after the site was lost. The ${countText(lost.length, "stream")} that it found missing\nor created again ${lost.length > 1 ? "count" : "counts"} as lost, not as deleted.\n`,
+    `A backup ran after the site was lost. Treating ${countText(lost.length, "missing or recreated stream")}\nas lost rather than intentionally deleted.\n`,
   );
 }
 

@@ -72,7 +72,7 @@ export function restoreEvents(
           break;
         case "given-up": {
           const { message, hint } = event.error;
-          printMessage(`relight: "${event.result.stream}" is not restored: ${message}\n   hint: ${hint}\n`);
+          printMessage(`relight: failed to restore stream "${event.result.stream}": ${message}\n   hint: ${hint}\n`);
           return;
         }
         default:
@@ -101,24 +101,25 @@ export const isNotice = (event: { readonly kind: string }): event is Notice =>
 export function printRunNotice(event: Notice, printTimes: PrintTimes): void {
   if (event.kind === "recorded") printRecorded(event, printTimes);
   else if (event.kind === "joined") printJoined(event, printTimes);
-  else if (event.kind === "awaits") printMessage(`Waiting until shard ${event.shard} has restored ${event.origin}.\n`);
+  else if (event.kind === "awaits") printMessage(`Waiting for shard ${event.shard} to restore ${event.origin}.\n`);
   else printWarning(`${event.warning}\n`);
 }
 
 function printRecorded({ times, continues, finished }: RecordEvent, printTimes: PrintTimes): void {
   printTimes(times);
   if (!continues) return;
-  const done = finished === undefined ? "" : `, which finished ${countText(finished, "stream")}`;
-  printMessage(`Continuing the restore of ${timeText(continues)}${done}.\n`);
+  const done = finished === undefined ? "" : ` (${countText(finished, "stream")} already restored)`;
+  printMessage(`Resuming the restore started at ${timeText(continues)}${done}.\n`);
 }
 
 function printJoined({ shard, plan, part, continues }: JoinEvent, printTimes: PrintTimes): void {
   printTimes(plan.facts.times, "another shard");
-  if (plan.follows && !continues) printMessage("The last restore with this command has ended, so this is a new one.\n");
+  if (plan.follows && !continues)
+    printMessage("The previous run of this command has finished. Starting a new restore.\n");
   const bytes = part.reduce((sum, one) => sum + one.bytes, 0);
   printMessage(
-    `Shard ${shardText(shard)} ${continues ? "continues" : "has"} ${groupDigits(part.length)} of ${countText(plan.streams, "stream")}, ` +
-      `${formatBytes(bytes)} of ${formatBytes(plan.bytes)}.\nAll shards restore the backups that were chosen at ${timeText(plan.since)}.\n`,
+    `Shard ${shardText(shard)} ${continues ? "will resume restoring" : "will restore"} ${groupDigits(part.length)} of ${countText(plan.streams, "stream")}, ` +
+      `${formatBytes(bytes)} of ${formatBytes(plan.bytes)}.\nAll shards use the backups selected at ${timeText(plan.since)}.\n`,
   );
 }
 
@@ -140,19 +141,19 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
     case "notice":
       return event.text;
     case "finishing":
-      return "all data is sent; the server builds the stream";
+      return "upload complete, waiting for the server to create the stream";
     case "replicating":
-      return "proven on its leader; the other replicas catch up";
+      return "verified on the leader, waiting for replicas to catch up";
     case "safety-backup":
-      return `making a safety backup of the live stream in ${event.directory}`;
+      return `creating a safety backup of the existing stream in ${event.directory}`;
     case "safety-snapshot":
-      return `${event.because ? `${event.because}; ` : ""}making a safety backup of the live stream in the repository`;
+      return `${event.because ? `${event.because}; ` : ""}creating a safety backup of the existing stream in the repository`;
     case "blocking":
-      return "publishers get errors from now on";
+      return "stream blocked, publishes are rejected";
     case "opened":
-      return "the stream takes messages again";
+      return "stream unblocked, publishes are accepted again";
     case "putting-back":
     case "put-back":
-      return "the restore failed; restoring the safety backup";
+      return "restore failed, rolling back to the safety backup";
   }
 }

@@ -42,7 +42,7 @@ export function printRestoreResult(result: StreamRestoreResult): void {
         `Restored stream "${result.stream}" in ${formatSeconds(done.seconds)}: ${countText(messages, "message")}\n`,
       );
       for (const line of tailLines(plan.tail, true)) printText(`  ${line}\n`);
-      printList("Changed from the backup:", plan.changes);
+      printList("Differences from the backup:", plan.changes);
       printList("Notes:", done.outcome.notes);
       printText(
         faultLines(done.outcome)
@@ -51,18 +51,15 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       );
       const exact = done.outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
       if (plan.expected.consumers.length > 0) {
-        printText(`Consumers: ${exact} of ${plan.expected.consumers.length} exactly where they were\n`);
+        printText(`Consumers restored to their exact position: ${exact} of ${plan.expected.consumers.length}\n`);
       }
-      if (done.safety) printText(`The stream that was replaced is in ${done.safety}\n`);
-      if (done.safetySnapshot)
-        printText(`The stream that was replaced is in the held snapshot ${done.safetySnapshot}\n`);
+      if (done.safety) printText(`Saved the previous state in ${done.safety}\n`);
+      if (done.safetySnapshot) printText(`Saved the previous state as snapshot ${done.safetySnapshot}\n`);
       printRelease(done.safetySnapshot);
       return;
     }
     case "skipped":
-      printText(
-        `Stream "${result.stream}" ${result.isEarlier ? "is restored already" : "exists and was left as it is"}\n`,
-      );
+      printText(`Skipped stream "${result.stream}" (${result.isEarlier ? "already restored" : "already exists"})\n`);
       return;
     case "planned":
       printText(renderPlan(result.plan, result.isVerified));
@@ -73,7 +70,7 @@ export function printRestoreResult(result: StreamRestoreResult): void {
     case "refused": {
       const { refusals = [], warnings = [] } = result.plan ?? {};
       const only = refusals.length === 1;
-      printMessage(`relight: ${only ? result.error.message : `"${result.stream}" is not restored:`}\n`);
+      printMessage(`relight: ${only ? result.error.message : `cannot restore stream "${result.stream}":`}\n`);
       for (const { text, hint } of refusals) {
         if (!only) printMessage(`  ${text}\n`);
         printMessage(`   hint: ${suggest(hint)}\n`);
@@ -100,14 +97,14 @@ function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestor
   const command = safetySnapshot
     ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace`
     : safety && suggested`relight stream restore ${safety} --if-exists replace`;
-  if (command) printText(`  To go back to it, without what has come since: ${suggestFor(command)}\n`);
+  if (command) printText(`  To roll back to the previous state (deletes newer messages): ${suggestFor(command)}\n`);
 }
 
 function printRelease(snapshot: string | undefined): void {
   if (!snapshot) return;
-  printText(`  The snapshot is kept until ${timeText(safetyHoldEnd(snapshot))}.\n`);
-  printText(suggest(hintWith`  To keep it longer: ${suggested`relight hold ${snapshot}`}\n`));
-  printText(suggest(hintWith`  When you no longer need it: ${suggested`relight release ${snapshot}`}\n`));
+  printText(`  The snapshot is held until ${timeText(safetyHoldEnd(snapshot))}.\n`);
+  printText(suggest(hintWith`  To keep the snapshot longer: ${suggested`relight hold ${snapshot}`}\n`));
+  printText(suggest(hintWith`  To release the snapshot earlier: ${suggested`relight release ${snapshot}`}\n`));
 }
 
 function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {
@@ -123,16 +120,16 @@ function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: K
 function renderPlan(plan: RestorePlan, isVerified: boolean): string {
   const { stream, action, expected, changes, warnings, tail, redeliveries } = plan;
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
-  const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} stay)` : "";
+  const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} will be retained)` : "";
   const lines = [
-    `Stream "${stream}" would ${action === "replace" ? "be replaced, after a safety backup" : "be created"}: ` +
+    `Stream "${stream}" will ${action === "replace" ? "be replaced after a safety backup" : "be created"}: ` +
       `${countText(messages, "message")}${fewer}${messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : ""}, ` +
       countText(consumers.length, "consumer"),
     ...tailLines(tail).map((line) => `  ${line}`),
     ...redeliveryLines(redeliveries).map((line) => `  ${line}`),
     ...changes.map((change) => `  change: ${change}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
-    `${isVerified ? "The archive is whole" : tail ? "The messages were not verified" : "No message was read"}. Nothing was changed.`,
+    `${isVerified ? "The archive was verified" : "Message data was not verified"}. Nothing was changed.`,
   ];
   return `${lines.join("\n")}\n`;
 }
@@ -148,6 +145,6 @@ export function printConfigured(result: ConfigurationRestoreResult | UpdateResul
     const messages = result.messages === undefined ? "" : ` (${countText(result.messages, "message")})`;
     printText(`${result.status.padEnd(9)}  ${result.stream}${messages}\n`);
     const unchanged = result.status === "planned" && result.changes.length === 0;
-    for (const change of unchanged ? ["nothing would change"] : result.changes) printText(`             ${change}\n`);
+    for (const change of unchanged ? ["no changes"] : result.changes) printText(`             ${change}\n`);
   }
 }

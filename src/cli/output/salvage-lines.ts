@@ -13,7 +13,7 @@ export function salvageLines(report: SalvageReport): string[] {
   return [
     lossLine(report),
     ...shown.map(damageLine),
-    ...(more > 0 ? [`and ${countText(more, "other place")}`] : []),
+    ...(more > 0 ? [`and ${countText(more, "more damaged section")}`] : []),
     ...notes,
   ];
 }
@@ -24,11 +24,11 @@ export function salvageNotes(report: SalvageReport): string[] {
 }
 
 function lossLine({ lost, lostIsExact, openEnd }: SalvageReport): string {
-  const end = openEnd ? "any messages after the last readable one" : "";
-  if (lost.count === 0) return openEnd ? `lost: ${end}` : "no message is lost";
-  const deleted = lostIsExact ? "" : "; some of them may have been deleted before the backup";
+  const end = openEnd ? "anything after the last readable message" : "";
+  if (lost.count === 0) return openEnd ? `lost: ${end}` : "no messages were lost";
+  const deleted = lostIsExact ? "" : " (some may have been deleted before the backup)";
   const sequences = `${lost.count === 1 ? "sequence" : "sequences"} ${rangesText(lost)}`;
-  return `lost: ${countText(lost.count, "message")}, ${sequences}${deleted}${openEnd ? `; and ${end}` : ""}`;
+  return `lost: ${countText(lost.count, "message")}, ${sequences}${deleted}${openEnd ? `, and ${end}` : ""}`;
 }
 
 function rangesText(ranges: SequenceRanges): string {

@@ -35,18 +35,21 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
   return [
-    `The site ${!plan.fits ? "cannot hold it all" : refusals.length > 0 ? "can hold all that is not refused below" : "can hold it all"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
+    `The target site ${!plan.fits ? "cannot host all streams" : refusals.length > 0 ? "can host all streams except those rejected below" : "can host all streams"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
     siteLines(plan),
-    listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
+    listText("Insufficient resources:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
     accountTable(plan, isWhole),
     tailTable(plan, isWhole),
-    listText("Restored whole, because:", joined(sentences(({ tail }) => (isUncut(tail) ? [wholeText(tail)] : [])))),
+    listText(
+      "Streams that require a full restore:",
+      joined(sentences(({ tail }) => (isUncut(tail) ? [wholeText(tail)] : []))),
+    ),
     listText(
       "Cannot be restored:",
       findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))]),
     ),
-    listText("Not in the plan:", leftOut),
+    listText("Not included in this restore:", leftOut),
     listText("Redeliveries:", joined(sentences(({ redeliveries }) => redeliveryLines(redeliveries)))),
     listText("Changes:", joined(sentences(({ changes }) => changes))),
     listText("Warnings:", joined([...plan.warnings, ...warnings, ...sentences(({ warnings }) => warnings)])),
@@ -69,10 +72,10 @@ function siteLines({ streams }: SitePlan): string {
 
 function roomText({ domain, servers, file, memory }: DomainRoom, isNamed: boolean): string {
   const space = ({ needed, free }: DomainRoom["file"], where: string): string =>
-    `${formatBytes(needed)} of ${formatBytes(free)} free ${where}`;
-  const needs = [space(file, "on disk"), ...(memory.needed > 0 ? [space(memory, "in memory")] : [])].join(", and ");
+    `${formatBytes(needed)} of ${where} (${formatBytes(free)} available)`;
+  const needs = [space(file, "file storage"), ...(memory.needed > 0 ? [space(memory, "memory")] : [])].join(" and ");
   const where = domain === null ? (isNamed ? "No domain: " : "") : `Domain ${domain}: `;
-  return `  ${where}${servers.length === 0 ? "no server" : `${countText(servers.length, "server")}; the restore needs ${needs}`}\n`;
+  return `  ${where}${servers.length === 0 ? "no servers" : `${countText(servers.length, "server")}. Required: ${needs}`}\n`;
 }
 
 const counted = (counts: readonly (readonly [number, string])[]): string =>
@@ -83,9 +86,9 @@ function accountsText({ accounts }: SitePlan): string {
   const newer = shortCommaList(accounts.filter(({ action }) => action === "keep-newer").map(({ name }) => name));
   return `Accounts: ${counted([
     [count("push"), "to push"],
-    [count("keep"), "there already"],
-    [count("keep-newer"), `with a newer JWT that stays (${newer})`],
-    [count("refuse"), "refused"],
+    [count("keep"), "already present"],
+    [count("keep-newer"), `already present with a newer JWT (${newer})`],
+    [count("refuse"), "rejected"],
   ])}\n`;
 }
 
@@ -99,16 +102,16 @@ function streamsText({ streams }: SitePlan): string {
     [count("create"), "to create"],
     [count("merge"), "to merge"],
     [count("finish"), "to finish"],
-    [count("back"), "back already"],
-    [count("skip"), "left as they are"],
-    [count("refuse"), "refused"],
+    [count("back"), "already restored"],
+    [count("skip"), "to skip"],
+    [count("refuse"), "rejected"],
   ])}\n`;
   if (sent.length === 0) return head;
   const lines = [
     `${countText(sum(sent, "messages"), "message")}, ${formatBytes(sum(sent, "bytes"))}, as of ${first}`,
-    ...(first === last ? [] : [`the newest backup is of ${last}`]),
-    ...(copies > 0 ? [`${groupDigits(copies)} of them after the streams that they copy`] : []),
-    ...(count("merge") > 0 ? [`without ${Flag.append}, publishers get errors while their stream is merged`] : []),
+    ...(first === last ? [] : [`newest backup: ${last}`]),
+    ...(copies > 0 ? [`${countText(copies, "stream")} will wait for origin streams to be restored`] : []),
+    ...(count("merge") > 0 ? [`without ${Flag.append}, each stream rejects publishes while it is merged`] : []),
   ];
   return head + lines.map((line) => `          ${line}\n`).join("");
 }
@@ -122,7 +125,7 @@ function accountTable({ streams }: SitePlan, isWhole: boolean): string {
   const accounts = new Set(sent.map(accountOf)).size;
   if (accounts === 0) return "";
   if (accounts > shown.accounts && !isWhole)
-    return `${Flag.dryRun} lists the ${groupDigits(accounts)} accounts with streams.\n`;
+    return `Pass ${Flag.dryRun} to list all ${groupDigits(accounts)} accounts with streams.\n`;
   const clusterOf = ({ target }: PlannedStream): string => target?.cluster ?? "";
   const sourceOf = ({ source, target }: PlannedStream): string =>
     source && source.account !== target?.account ? (source.account ?? "") : "";
@@ -158,8 +161,8 @@ function tailTable({ streams }: SitePlan, isWhole: boolean): string {
     ...[restored, history].flatMap((one) => [formatBytes(one.bytes), secondsText(one)]),
   ]);
   const more = tails.length - listed.length;
-  const rest = more > 0 ? `and ${groupDigits(more)} more, which ${Flag.dryRun} lists\n` : "";
-  return renderTable(["Tail of", "Restored now", "In about", "Left in the backup", "Would take"], rows) + rest;
+  const rest = more > 0 ? `and ${groupDigits(more)} more (pass ${Flag.dryRun} to list all)\n` : "";
+  return renderTable(["Stream", "Tail to restore", "Est. time", "Left in the backup", "Est. time"], rows) + rest;
 }
 
 /** What was done, how the site compares with its backups, and what is left. */
@@ -171,7 +174,7 @@ export function restoredSiteText(
   const count = (status: string): number => results.filter((one) => one.status === status).length;
   const messages = results.reduce((all, one) => all + (one.status === "restored" ? one.messages : 0), 0);
   const rest = [
-    ...(count("back") > 0 ? [`Back already: ${countText(count("back"), "stream")}.`] : []),
+    ...(count("back") > 0 ? [`Already restored: ${countText(count("back"), "stream")}.`] : []),
     ...(count("failed") > 0 ? [`Not restored: ${countText(count("failed"), "stream")}.`] : []),
   ];
   const lines = [
@@ -180,26 +183,27 @@ export function restoredSiteText(
   ];
   if (comparison) {
     const { accounts, streams, copies, differences, waiting } = comparison;
-    const found = differences.length === 0 ? "no difference" : countText(differences.length, "difference");
+    const found = differences.length === 0 ? "no differences" : countText(differences.length, "difference");
     lines.push(
       `Compared ${countText(accounts, "account")} and ${countText(streams, "stream")} with their backups: ${found}.`,
     );
     const reached = copies - new Set(waiting.map(({ about }) => about)).size;
     if (copies > 0)
-      lines.push(`Copies that have reached their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`);
+      lines.push(
+        `Mirrors and sourcing streams connected to their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`,
+      );
   }
   const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
   const mustPush = toPushAgain.length > 0;
-  const nothing = `Nothing remains to do${mustPush ? " for the streams" : ""}.\n`;
+  const nothing = `No further action is required${mustPush ? " for the streams" : ""}.\n`;
   const isDone = (restored.lossReport?.onlyInBackup.length ?? 0) === 0 && !restored.expired?.length;
-  const left =
-    remainders.length === 0 ? (isDone ? nothing : "") : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
+  const left = remainders.length === 0 ? (isDone ? nothing : "") : `\nNext steps:\n${kinds.map(itemsText).join("")}`;
   return `${lines.join("\n")}\n${left}${mustPush ? pushAgainText : ""}`;
 }
 
 const pushAgainText = `
-The accounts are as in the backup, so users who were revoked since can log in.
-Before you open the site, push your accounts again, as with nsc push --all.
+Account JWTs were restored from the backup, so users revoked later can log in.
+Push your current accounts before clients connect (for example, nsc push --all).
 `;
 
 function joined(findings: readonly Finding[]): Finding[] {
@@ -217,5 +221,5 @@ function itemsText(findings: readonly Finding[]): string {
     return `  ${shortCommaList(about)}: ${text}\n${isTold ? "" : `    hint: ${suggest(hint)}\n`}`;
   });
   const more = findings.length - shown.findings;
-  return items.join("") + (more > 0 ? `  and ${groupDigits(more)} more, which ${Flag.json} lists\n` : "");
+  return items.join("") + (more > 0 ? `  and ${groupDigits(more)} more (pass ${Flag.json} to list all)\n` : "");
 }

@@ -116,10 +116,10 @@ export function withDeletion(found: FoundAccident, deletion: EarlierStream["dele
 const happened: Readonly<Record<Accident["kind"], string>> = {
   purged: "lost messages",
   deleted: "was deleted",
-  "created-anew": "was deleted and created again",
-  "went-back": "went back to an earlier state",
+  "created-anew": "was deleted and recreated",
+  "went-back": "was rolled back to an earlier state",
   "failed-to-load": "failed to load",
-  unfinished: "is in the middle of an undo or merge",
+  unfinished: "has an unfinished undo or merge",
 };
 
 /** "ORDERS was deleted after its backup of ...". */
@@ -135,17 +135,18 @@ export function accidentText({
   audit,
   isRestart,
 }: Accident): string {
-  const ofBackup = `its backup of ${timeText(backup)}`;
+  const ofBackup = `the backup at ${timeText(backup)}`;
   if (kind === "unfinished") return `${stream} ${happened[kind]}`;
-  if (kind === "failed-to-load") return `${stream} ${happened[kind]}; its files are still on the server's disk`;
+  if (kind === "failed-to-load") return `${stream} ${happened[kind]}, but its files are still on the server's disk`;
   if (mayHaveFailedToLoad) return `${stream} disappeared after ${ofBackup}. ${loadFailureWarning}`;
-  if (isPartlyRestored) return `${stream} was restored with only a part of ${ofBackup}`;
-  const sequel = kind === "created-anew" ? ", and was created again" : "";
+  if (isPartlyRestored) return `${stream} was only partially restored from ${ofBackup}`;
+  const sequel = kind === "created-anew" ? ", and was recreated" : "";
   if (audit)
-    return `${stream} ${auditText(audit)}${sequel}. Last backup before that: ${timeText(backup)}${repeatsText(audit)}`;
-  if (isRestart) return `${stream} is in memory, and a server restart emptied it after ${ofBackup}`;
-  if (lowered) return `${stream} lost messages to a lower ${nameList(lowered)} after ${ofBackup}`;
-  if (isUnclear) return `${stream} lacks messages of ${ofBackup}, which workers may have finished`;
+    return `${stream} ${auditText(audit)}${sequel}. Last backup before the loss: ${timeText(backup)}${repeatsText(audit)}`;
+  if (isRestart) return `${stream} (memory storage) was emptied by a server restart after ${ofBackup}`;
+  if (lowered)
+    return `${stream} lost messages after ${ofBackup} because ${nameList(lowered)} ${lowered.length === 1 ? "was" : "were"} lowered`;
+  if (isUnclear) return `${stream} is missing messages from ${ofBackup}. Workers may have processed them`;
   if (deleted)
     return `${stream} had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted after ${ofBackup}`;
   return `${stream} ${happened[kind]} after ${ofBackup}`;
@@ -154,5 +155,5 @@ export function accidentText({
 function repeatsText({ messages = 0, jobs }: AuditEvidence): string {
   const maxFinished = jobs?.maxFinished ?? 0;
   if (!isNotable(maxFinished, messages)) return "";
-  return `. An undo also reruns up to ${countText(maxFinished, "job")} of that backup that workers have finished`;
+  return `. An undo will also redeliver up to ${countText(maxFinished, "job")} that workers have already completed`;
 }

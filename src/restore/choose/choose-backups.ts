@@ -128,8 +128,8 @@ export async function selectBackups(repository: Repository, request: BackupReque
     },
   });
   if (purpose === "undo" && found.length > 1) {
-    throw new RelightError("USAGE", `${streams.join(" ")} is more than one stream`, {
-      hint: hintWith`For several streams: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
+    throw new RelightError("USAGE", `${streams.join(" ")} matches more than one stream`, {
+      hint: hintWith`To recover several streams, run: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
   if (!withGone || found.every(({ entry }) => entry.vanishedAt === null))

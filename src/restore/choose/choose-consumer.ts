@@ -39,7 +39,7 @@ export async function chooseConsumer(
   if (loss && (loss.kind === "deleted" || (!at && former.length === 0))) {
     throw new RelightError("RESTORE_REFUSED", accidentText(loss), {
       context: { stream: last.stream },
-      hint: hintWith`The undo of the stream brings back its consumers too: ${suggested`relight undo ${stream}`}`,
+      hint: hintWith`Restore the stream together with its consumers: ${suggested`relight undo ${stream}`}`,
     });
   }
   const found = await consumerAt(repository, last, name, at ?? new Date(last.takenAt));
@@ -62,13 +62,13 @@ export async function chooseConsumer(
 
 function notInBackup(stream: string, name: string, at: Date | undefined, names: readonly string[]): RelightError {
   const backup = at
-    ? `no backup of "${stream}" from before ${timeText(at.toISOString())} has`
-    : `the last backup of "${stream}" lacks`;
-  const known = names.length > 0 && !names.includes(name) ? `Its consumers are ${shortNameList(names)}. ` : "";
+    ? `any backup of "${stream}" before ${timeText(at.toISOString())}`
+    : `the latest backup of "${stream}"`;
+  const known = names.length > 0 && !names.includes(name) ? `Available consumers: ${shortNameList(names)}. ` : "";
   const time = at
-    ? "Name a time after a backup that has it."
-    : `If it was deleted long ago, add ${Flag.at} with a time before that.`;
-  return new RelightError("CONSUMER_NOT_FOUND", `${backup} a durable consumer "${name}"`, {
+    ? "Specify a time after a backup that contains the consumer."
+    : `If the consumer was deleted earlier, pass ${Flag.at} with a time before the deletion.`;
+  return new RelightError("CONSUMER_NOT_FOUND", `durable consumer "${name}" not found in ${backup}`, {
     context: { stream },
     hint: known + time,
   });

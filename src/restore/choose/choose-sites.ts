@@ -183,14 +183,15 @@ async function newerOfPredecessor(
 /** Throws SITE_UNCLEAR. */
 function ownOrOnly(going: readonly KnownSite[], { site, servers }: FoundSite): KnownSite {
   // A rehearsal's host is where production goes in a real disaster.
-  if (site.isDormant) throw unclearSite(`${serversText(servers)} was site ${site.name}, which is not in use`, going);
+  if (site.isDormant)
+    throw unclearSite(`${serversText(servers)} belongs to site ${site.name}, which is no longer in use`, going);
   const [only, second] = going.filter(({ isDormant }) => !isDormant);
   const claimed = site.question?.kind === "claim" ? site.question.site : undefined;
   const chosen =
     going.find(({ id, number }) => number === site.number || id === claimed) ?? (second ? undefined : only);
   if (chosen) return chosen;
   const names = nameList(going.map(({ name }) => name));
-  throw unclearSite(`the repository has the sites ${names}, and ${serversText(servers)} is none of them`, going);
+  throw unclearSite(`${serversText(servers)} does not match any site in the repository (${names})`, going);
 }
 
 /** Both sets of servers have run side by side, and each has had the site's `latest`. */
@@ -199,8 +200,8 @@ async function unclearLatest(repository: Repository, claim: OpenQuestion, site: 
     [site, claim.asker],
     async (one) => (await repository.ofSite(one).snapshots({ newest: true })).at(-1)?.id ?? "none",
   );
-  const { message, context } = undecided(claim, "a restore of `latest` or of a time");
-  const hint = hintWith`Restore a snapshot by its id: the newest of the first is ${first ?? ""}, that of the second ${second ?? ""}. ${questionHint(claim)}`;
+  const { message, context } = undecided(claim, "restoring `latest` or a point in time");
+  const hint = hintWith`Specify a snapshot ID. The latest snapshots are ${first ?? ""} (site ${site.name}) and ${second ?? ""} (site ${claim.asker.name}). ${questionHint(claim)}`;
   return new RelightError("SITE_UNDECIDED", message, { context, hint });
 }
 
@@ -224,26 +225,26 @@ export async function refuseAcrossSites(
   if (!isGuarded(route) || (ifExists !== "merge" && ifExists !== "replace")) return;
   const names = await existing();
   if (names.length > 0)
-    throw acrossSites(route, `${ifExists === "merge" ? "a merge into" : "a replacement of"} ${shortNameList(names)}`);
+    throw acrossSites(route, `${ifExists === "merge" ? "merging into" : "replacing"} ${shortNameList(names)}`);
 }
 
 /** `what`: "an undo", "a merge into ORDERS". */
 export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what: string): RelightError {
   if (doubt) return undecided(doubt, what);
-  const move = hintWith` Only if these servers have replaced ${from}, first run: ${suggested`relight site move ${from}`}`;
-  const message = `${what} is refused: the backups are of site ${from}, and ${servers} is another site`;
+  const move = hintWith` If these servers have permanently replaced site ${from}, first run: ${suggested`relight site move ${from}`}`;
+  const message = `${what} is not allowed: the backups are from site ${from}, but ${servers} is a different site`;
   return new RelightError("SITE_MISMATCH", message, {
     context: { site: from, found: to },
-    hint: hintWith`Check the address. To bring messages of ${from} there all the same, add ${Flag.site} ${from} ${Flag.toSite} ${to}.${mayBeMove ? move : ""}`,
+    hint: hintWith`Check the server URL. To restore across sites anyway, pass ${Flag.site} ${from} ${Flag.toSite} ${to}.${mayBeMove ? move : ""}`,
   });
 }
 
 /** A sentence without its full stop. Pure. */
 export function newerSiteText(from: string, { site, lastBackup, chosenBackup }: NewerSite): string {
   const own = chosenBackup ? `was last backed up at ${timeText(chosenBackup)}` : "has no backup";
-  return `no site was named, so this uses site ${from}, which ${own}. Site ${site} has newer backups, up to ${timeText(lastBackup)}`;
+  return `no site specified, using site ${from}, which ${own}. Site ${site} has newer backups, up to ${timeText(lastBackup)}`;
 }
 
 /** Pure. */
 export const newerText = (from: string, { site, id }: NonNullable<Route["newer"]>): string =>
-  `${from} has had no backup since it moved. Its servers made a newer one before that, as site ${site}. To restore that one, give its id: ${id}`;
+  `${from} has not been backed up since it moved. Before the move, its current servers were backed up more recently as site ${site}. To restore that backup, specify snapshot ${id}`;

@@ -37,14 +37,14 @@ export function consumerAccidents(
 
 const happened: Readonly<Record<ConsumerAccident["kind"], string>> = {
   deleted: "was deleted",
-  "created-anew": "was deleted and created again",
-  "went-back": "went back to an earlier position",
-  ahead: "got ahead of the stream",
+  "created-anew": "was deleted and recreated",
+  "went-back": "was rolled back to an earlier position",
+  ahead: "moved past the end of the stream",
 };
 
 /** 'Consumer "ship" of ORDERS was deleted after its backup of ...'. Pure. */
 export function consumerAccidentText({ stream, consumer, kind, backup, isStateLost }: ConsumerAccident): string {
-  const when = backup === null ? "" : ` after its backup of ${timeText(backup)}`;
+  const when = backup === null ? "" : ` after the backup at ${timeText(backup)}`;
   if (isStateLost) return `Consumer "${consumer}" of ${stream} lost its position${when}, and may have skipped messages`;
-  return `Consumer "${consumer}" of ${stream} ${happened[kind]}${when}${kind === "ahead" ? ", and so skips messages" : ""}`;
+  return `Consumer "${consumer}" of ${stream} ${happened[kind]}${when}${kind === "ahead" ? ", so it skips messages" : ""}`;
 }

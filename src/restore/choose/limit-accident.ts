@@ -64,7 +64,7 @@ async function statesSince(
   last: StreamEntry,
 ): Promise<readonly StreamState[]> {
   const { entries, isCut } = await log.statesWithRemoved(span);
-  const warning = `the follower's log has further messages from after ${timeText(entries.at(-1)?.takenAt ?? "")} that the limit has removed; an undo with ${Flag.at} gets those of one moment`;
+  const warning = `the continuous backup contains more messages that the limit removed after ${timeText(entries.at(-1)?.takenAt ?? "")}. To restore the messages from a specific point in time, run undo with ${Flag.at}`;
   return inTimeOrder([
     { entry: span.entry, ...(isCut && { warnings: [warning] }) },
     ...entries.map((entry) => ({ entry })),

@@ -30,8 +30,8 @@ export async function warnOfMixedRuns(
   if (input === undefined) return states;
   const older = new Set(await findOlder(repository, backups, input));
   const warning =
-    `its backup is from an earlier run than that of ${input.entry.stream} (${timeText(input.entry.takenAt)}), ` +
-    "so it may lack the results of messages that are restored as acknowledged; a snapshot of all streams avoids this";
+    `this backup is older than the backup of ${input.entry.stream} (${timeText(input.entry.takenAt)}), ` +
+    "so results of messages that are restored as acknowledged may be missing. To avoid this, restore a snapshot that contains all streams";
   return states.map((state) =>
     older.has(state) ? { ...state, warnings: [...(state.warnings ?? []), warning] } : state,
   );

@@ -53,14 +53,14 @@ export interface Decision {
 
 const exists: Refusal = {
   code: "exists",
-  text: "a stream of this name exists, and it is not the restored backup",
-  hint: `Pass ${Flag.ifExists} merge to bring the backup's messages into it, or ${Flag.ifExists} skip to leave it.`,
+  text: "a stream with this name already exists and does not match the backup",
+  hint: `Pass ${Flag.ifExists} merge to merge the backup into the existing stream, or ${Flag.ifExists} skip to skip the stream.`,
 };
 
 const bareName: Refusal = {
   code: "bare-name",
-  text: "the cluster has its name, but no server has the stream",
-  hint: `Unless somebody is restoring it now, pass ${Flag.ifExists} merge.`,
+  text: "the stream is registered in the cluster, but no server hosts it",
+  hint: `If no other restore of this stream is running, pass ${Flag.ifExists} merge.`,
 };
 
 /** Reads what has a stream's name, and decides. Throws STREAM_OFFLINE, and what the API and the backup throw. */
@@ -105,7 +105,7 @@ export function decideByName(name: NameState, run: RunState): Decision {
     case "nobody":
       return restore;
     case "silent":
-      throw new RelightError("STREAM_OFFLINE", "a stream of this name exists, but it does not answer", {
+      throw new RelightError("STREAM_OFFLINE", "a stream with this name already exists but did not respond", {
         hint: offlineStreamHint,
       });
     case "stub":
@@ -118,7 +118,10 @@ export function decideByName(name: NameState, run: RunState): Decision {
       if (name.verdict === "back") return { action: "finish", leftovers };
       if (!name.takesMessages || name.isUnused) return restoreAnew;
       const text = leftoverText({ name: stream, of: stream, kind: "half-made" });
-      return { action: "refuse", refusal: { code: "half-made", text, hint: "Save its new messages first." } };
+      return {
+        action: "refuse",
+        refusal: { code: "half-made", text, hint: "Back up the stream's new messages first." },
+      };
     }
     case "open":
     case "blocked":
@@ -134,7 +137,8 @@ function decideByVerdict(
 ): Decision {
   if (verdict === "back") return { action: "back", leftovers };
   if (verdict === "unproven") {
-    const warning = "it counts as restored by the interrupted run, but it has no message left that could prove that";
+    const warning =
+      "the interrupted run is assumed to have restored this stream, but no messages remain to verify this";
     return { action: "back", leftovers, warning };
   }
   // Publishers may be using what a transfer that broke off has left. A merge keeps their messages.

@@ -169,7 +169,7 @@ export class Replacement implements SwapContent {
 }
 
 const lateNote = (messages: number): string =>
-  `the old stream received ${countText(messages, "message")} after the plan was made, which the restored one lacks too; the safety backup has those that were still stored`;
+  `the old stream received ${countText(messages, "message")} after planning. The restored stream does not include these messages. Any that were still stored are in the safety backup`;
 
 const rivalNote = ({ messages, place }: SavedStream): string =>
-  `somebody created the stream again meanwhile; that one had ${countText(messages, "message")}, and is in ${placeText(place)}`;
+  `another client recreated the stream during the restore. The recreated stream (${countText(messages, "message")}) was saved in ${placeText(place)}`;

@@ -36,10 +36,10 @@ export function conflictWithMerges(
   if (!note) return undefined;
   const reason =
     note.stream === stream
-      ? "which has saved messages that this backup may lack"
-      : `and "${stream}" would take its subjects`;
-  return new RelightError("RESTORE_REFUSED", `"${note.stream}" is in the middle of an undo or merge, ${reason}`, {
+      ? "with saved messages that may be missing from this backup"
+      : `and restoring "${stream}" would take over its subjects`;
+  return new RelightError("RESTORE_REFUSED", `"${note.stream}" has an unfinished undo or merge ${reason}`, {
     context: { stream },
-    hint: `Finish that first: ${shellCommand`relight undo ${note.stream}`}`,
+    hint: `Finish the undo or merge first: ${shellCommand`relight undo ${note.stream}`}`,
   });
 }

@@ -141,7 +141,10 @@ export class RestoreLog implements AsyncDisposable {
       const { code, message, hint } = asRelightError(error);
       // Only a refusal keeps its hint. Other hints may advise a repeat, although the restore has not failed.
       const reason = code === "STORE_DENIED" ? `${message}. ${hint.replace(/\.$/, "")}` : message;
-      if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${reason}`);
+      if (!this.#hasWarned)
+        onUnrecorded?.(
+          `failed to record the restore in the repository, so the next backup may report it as data loss: ${reason}`,
+        );
       this.#hasWarned = true;
     }
   }

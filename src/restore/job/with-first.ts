@@ -20,8 +20,8 @@ export function withFirst(
     const fits = streamMatcher(ofSite?.(pattern) ?? [pattern]);
     if (!streams || streams.some(fits)) return fits;
     const meant = ofSite ? "" : didYouMean(pattern, streams);
-    throw new RelightError("USAGE", `${Flag.first} ${pattern} fits none of the streams to restore${meant}`, {
-      hint: `Give the name of a stream, or a pattern such as '${ofSite ? "SHOP/*" : "KV_*"}'.`,
+    throw new RelightError("USAGE", `${Flag.first} ${pattern} does not match any stream in this restore${meant}`, {
+      hint: `Specify a stream name or a pattern such as '${ofSite ? "SHOP/*" : "KV_*"}'.`,
     });
   });
   return (stream) => {

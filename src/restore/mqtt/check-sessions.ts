@@ -26,16 +26,16 @@ export function judgeSessions(sessions: readonly SessionRecord[], consumers: rea
   const ofClean = lasting.filter((name) => owners.get(name)?.clean);
   const remove = (name: string | undefined): string => shellCommand`nats consumer rm ${MqttStream.messages} ${name}`;
   const deafFault = {
-    text: `these MQTT clients get no messages for a subscription whose consumer is not in the backup: ${nameList(deaf.map(({ id }) => `"${id}"`))}`,
-    hint: "Have each of them unsubscribe and subscribe again, or connect once with a clean session.",
+    text: `these MQTT clients have a subscription that receives no messages because its consumer is not in the backup: ${nameList(deaf.map(({ id }) => `"${id}"`))}`,
+    hint: "Unsubscribe and resubscribe each affected MQTT client, or connect it once with a clean session.",
   };
   const orphanFault = {
-    text: `these consumers belong to no MQTT session, and make ${MqttStream.messages} grow: ${nameList(orphans)}`,
-    hint: `Delete each of them, like this: ${remove(orphans[0])}`,
+    text: `orphaned consumers (no MQTT session) will make ${MqttStream.messages} grow: ${nameList(orphans)}`,
+    hint: `Delete each orphaned consumer, for example: ${remove(orphans[0])}`,
   };
   const cleanNote =
-    `clean MQTT sessions have left ${countText(ofClean.length, "consumer")} (${shortNameList(ofClean, 20)}). ` +
-    `Each keeps messages until its client connects with the same ID. If that never happens: ${remove(ofClean[0])}`;
+    `clean MQTT sessions left behind ${countText(ofClean.length, "consumer")} (${shortNameList(ofClean, 20)}). ` +
+    `Each consumer retains messages until its client reconnects with the same ID. If the client is gone, delete the consumer: ${remove(ofClean[0])}`;
   return {
     faults: [...(deaf.length > 0 ? [deafFault] : []), ...(orphans.length > 0 ? [orphanFault] : [])],
     notes: ofClean.length > 0 ? [cleanNote] : [],
@@ -51,6 +51,6 @@ export async function checkSessions(context: Context, session: Session): Promise
     const { consumers, missing } = await api.consumers(MqttStream.messages);
     return judgeSessions(sessions, [...consumers, ...missing.map((name) => ({ name }))]);
   } catch {
-    return { notes: ["it is unknown whether each MQTT session has its consumers: they cannot be read"] };
+    return { notes: ["failed to check whether each MQTT session has its consumers"] };
   }
 }

@@ -10,9 +10,9 @@ export type MqttBackup =
   | { readonly directories: readonly string[] };
 
 const reasons = {
-  merge: "the streams of MQTT cannot be merged: devices would not get their queued messages",
-  part: "MQTT is in use, so its streams can only be restored together",
-  connected: "MQTT clients are connected, and the server would delete restored sessions when they leave",
+  merge: "MQTT streams cannot be merged: devices would not receive their queued messages",
+  part: "MQTT is in use, so all MQTT streams must be restored together",
+  connected: "MQTT clients are connected, and the server would delete restored sessions when the clients disconnect",
 } as const;
 
 /** Only the last of several streams gets the steps. Pure. */
@@ -20,7 +20,7 @@ export function mqttRefusal(reason: NonNullable<MqttDecision["refusal"]>, backup
   return {
     code: "mqtt",
     text: reasons[reason],
-    hint: backup ? steps(backup) : "The steps for all streams of MQTT follow.",
+    hint: backup ? steps(backup) : "Follow the steps below to restore all MQTT streams.",
   };
 }
 
@@ -32,23 +32,23 @@ function steps(backup: MqttBackup): string {
         ]
       : backup.directories.map((directory) => shellCommand`relight stream restore ${directory} --if-exists replace`);
   return [
-    "Replace all of them. That gives up the sessions and messages since that backup. A safety backup keeps only what the streams have now.",
-    '1. Keep the devices away: restart every server that has an "mqtt" block without that block.',
+    "Replace all MQTT streams. This discards sessions and messages created after the backup. A safety backup saves only the streams' current contents.",
+    '1. Disable MQTT: remove the "mqtt" block from each server configuration and restart the servers.',
     `2. Replace ${"moment" in backup ? "the streams" : `each ${mqttPattern} stream from its directory`}:`,
     ...commands.map((command) => `   ${command}`),
-    "3. Restart those servers with the block. In a cluster, one at a time is enough.",
+    "3. Add the block back and restart the servers. In a cluster, a rolling restart is enough.",
   ].join("\n         ");
 }
 
 /** `isClustered`: the account's streams are in a cluster. Pure. */
 export const restartFault = (isClustered: boolean): Fault => ({
-  text: `MQTT does not work until ${isClustered ? "its servers have" : "the server has"} been restarted: a server keeps sessions and retained messages in memory`,
+  text: `MQTT will not work until you restart the ${isClustered ? "servers" : "server"}, because sessions and retained messages are cached in memory`,
   hint:
     (isClustered
-      ? "Once `relight cluster verify` finds the replicas equal, restart every server that accepts MQTT clients. One at a time is enough, if no device can reach a server before its restart."
+      ? "Wait until `relight cluster verify` reports matching replicas, then restart every server that accepts MQTT clients. A rolling restart is enough if devices can only reach restarted servers."
       : "Restart the server.") +
-    " A device that is connected before then can damage the restored sessions. If one was, keep the devices away, and replace the streams again.",
+    " A device that connects before the restart can corrupt the restored sessions. If any device did, block MQTT connections and replace the streams again.",
 });
 
 /** Streams that were deleted from a running server leave no sign of that. */
-export const restartNote = "if a server has had an MQTT client since it started, restart that server";
+export const restartNote = "restart every server that has had an MQTT connection since it started";

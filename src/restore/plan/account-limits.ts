@@ -107,7 +107,7 @@ export function limitRefusals(
     return [
       {
         code: "account-tier",
-        text: `the account has no JetStream limits for ${replicas} replicas`,
+        text: `the account has no JetStream tier for R${replicas} streams`,
         hint: `Pass ${Flag.replicas} with one of: ${Object.keys(account.tiers ?? {}).join(", ")}.`,
       },
     ];
@@ -125,8 +125,8 @@ export function limitRefusals(
     if (used + needed > limit) {
       refusals.push({
         code: "account-storage",
-        text: `the account may store ${mebibytes(limit)} and uses ${mebibytes(used)}; this stream needs about ${mebibytes(needed)}`,
-        hint: "Make room, or raise the account's limit.",
+        text: `the stream requires about ${mebibytes(needed)}, but the account already uses ${mebibytes(used)} of its ${mebibytes(limit)} storage limit`,
+        hint: "Free up storage in the account, or raise the account's storage limit.",
       });
     }
     const reserve = (config.max_bytes ?? -1) > 0 ? (config.max_bytes as number) * factor : 0;
@@ -136,16 +136,16 @@ export function limitRefusals(
     if (reserve > 0 && reserved + reserve > limit) {
       refusals.push({
         code: "account-reservation",
-        text: `max_bytes reserves ${mebibytes(reserve)}; ${mebibytes(reserved)} of the account's ${mebibytes(limit)} are reserved already`,
+        text: `max_bytes would reserve ${mebibytes(reserve)}, but the account has already reserved ${mebibytes(reserved)} of its ${mebibytes(limit)} limit`,
         hint: `Pass ${Flag.streamConfig} with a smaller max_bytes, or raise the account's limit.`,
       });
     } else if (unpacked > 0 && reserved + reserve + unpacked * factor > limit) {
       refusals.push({
         code: "account-reservation",
         text:
-          `the server reserves ${mebibytes(unpacked * factor)} more for the archive during a restore; with max_bytes of ` +
-          `all streams, ${mebibytes(reserved + reserve)}, that exceeds the account's ${mebibytes(limit)}`,
-        hint: `Until the restore is done, raise the account's limit by ${mebibytes(2 ** 20 + reserved + reserve + unpacked * factor - limit)}, or lower the max_bytes of a stream.`,
+          `the restore would exceed the account's ${mebibytes(limit)} limit: the server temporarily reserves ` +
+          `${mebibytes(unpacked * factor)} for the archive, in addition to ${mebibytes(reserved + reserve)} for max_bytes of all streams`,
+        hint: `For the duration of the restore, raise the account's limit by ${mebibytes(2 ** 20 + reserved + reserve + unpacked * factor - limit)}, or lower the max_bytes of a stream.`,
       });
     }
   }
@@ -153,36 +153,36 @@ export function limitRefusals(
   if (maxStreams > 0 && usage.streams + (freesPlace(config, tier !== undefined, replaced) ? 0 : 1) > maxStreams) {
     refusals.push({
       code: "account-streams",
-      text: `the account may have ${maxStreams} streams and has ${usage.streams}`,
-      hint: "Delete a stream, or raise the account's limit.",
+      text: `the account has reached its stream limit (${usage.streams} of ${maxStreams})`,
+      hint: "Delete a stream, or raise the account's stream limit.",
     });
   }
   if (maxConsumers > 0 && facts.consumers.length > maxConsumers) {
     refusals.push({
       code: "account-consumers",
-      text: `a stream of this account may have ${maxConsumers} consumers, and the backup holds ${facts.consumers.length}`,
-      hint: "Raise the account's limit.",
+      text: `the backup contains ${facts.consumers.length} consumers, but the account allows only ${maxConsumers} per stream`,
+      hint: "Raise the account's consumer limit.",
     });
   }
   if (maxConsumers > 0 && Number(config.max_consumers ?? -1) > maxConsumers) {
     refusals.push({
       code: "account-consumers",
-      text: `max_consumers is ${config.max_consumers}, and the account allows a stream ${maxConsumers} at most`,
+      text: `max_consumers is ${config.max_consumers}, but the account allows at most ${maxConsumers} per stream`,
       hint: `Pass ${Flag.streamConfig} with a smaller max_consumers, or raise the account's limit.`,
     });
   }
   if (usage.limits.max_bytes_required && (config.max_bytes ?? -1) <= 0) {
     refusals.push({
       code: "account-max-bytes",
-      text: "the account requires max_bytes on every stream, and this one has none",
-      hint: `Pass ${Flag.streamConfig} with max_bytes.`,
+      text: "the account requires max_bytes on every stream, but this stream does not set it",
+      hint: `Pass ${Flag.streamConfig} with a configuration that sets max_bytes.`,
     });
   }
   const perStream = Number(usage.limits[memory ? "memory_max_stream_bytes" : "storage_max_stream_bytes"] ?? -1);
   if (perStream > 0 && (config.max_bytes ?? -1) > perStream) {
     refusals.push({
       code: "account-max-bytes",
-      text: `max_bytes is ${config.max_bytes}, and the account allows a stream ${perStream} at most`,
+      text: `max_bytes is ${config.max_bytes}, but the account allows at most ${perStream} per stream`,
       hint: `Pass ${Flag.streamConfig} with a smaller max_bytes, or raise the account's limit.`,
     });
   }

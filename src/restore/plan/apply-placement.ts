@@ -13,7 +13,7 @@ export function applyPlacement(config: Record<string, unknown>, options: Placeme
     config.num_replicas = options.replicas;
   }
   if (options.dropPlacement && config.placement != null) {
-    changes.push(`placement ${JSON.stringify(config.placement)} is dropped`);
+    changes.push(`placement: ${JSON.stringify(config.placement)} → none`);
     delete config.placement;
   }
   if (options.cluster === undefined && !options.tags?.length) return;

@@ -38,58 +38,58 @@ const rules: readonly ConfigRule[] = [
   {
     broken: ({ max_age, duplicate_window }) => between(max_age, 0, number(duplicate_window)),
     text: "duplicate_window is longer than max_age",
-    hint: "Set duplicate_window to max_age at most.",
+    hint: "Set duplicate_window to max_age or less.",
   },
   {
     broken: ({ allow_rollup_hdrs, deny_purge }) => set(allow_rollup_hdrs) && set(deny_purge),
-    text: "allow_rollup_hdrs and deny_purge exclude each other",
-    hint: "Leave out one of the two.",
+    text: "allow_rollup_hdrs and deny_purge are mutually exclusive",
+    hint: "Remove allow_rollup_hdrs or deny_purge.",
   },
   {
     broken: ({ discard_new_per_subject, discard, max_msgs_per_subject }) =>
       set(discard_new_per_subject) && (discard !== "new" || number(max_msgs_per_subject) <= 0),
-    text: "discard_new_per_subject needs discard: new and max_msgs_per_subject",
-    hint: "Set both, or leave it out.",
+    text: "discard_new_per_subject requires discard: new and max_msgs_per_subject",
+    hint: "Set discard: new and max_msgs_per_subject, or remove discard_new_per_subject.",
   },
   {
     broken: ({ description }) => utf8(description ?? "") > 4096,
     text: "the description is longer than 4096 bytes",
-    hint: "Shorten it.",
+    hint: "Shorten the description.",
   },
   {
     since: [10, 26],
     broken: ({ metadata }) =>
       Object.entries(metadata ?? {}).reduce((sum, [key, value]) => sum + utf8(key) + utf8(value), 0) > 128 * 1024,
-    text: "metadata takes more than 128 KiB",
-    hint: "Shorten it.",
+    text: "metadata exceeds 128 KiB",
+    hint: "Reduce the size of the metadata.",
   },
   {
     broken: ({ num_replicas }) => number(num_replicas) > 5,
-    text: "it asks for more than 5 replicas",
-    hint: `Pass ${Flag.replicas} with 5 at most.`,
+    text: "num_replicas is greater than 5",
+    hint: `Pass ${Flag.replicas} with a value from 1 to 5.`,
   },
   {
     broken: ({ subjects }) => (subjects ?? []).some((subject) => !SubjectPattern.isValid(subject)),
-    text: "one of its subjects is not valid",
-    hint: "Correct it.",
+    text: "the stream has an invalid subject",
+    hint: "Correct the invalid subject.",
   },
   {
     broken: ({ subjects = [] }) =>
       subjects.some((one, index) => subjects.slice(index + 1).some((other) => subjectsOverlap(one, other))),
-    text: "its subjects overlap with one another",
-    hint: "Leave out those that others cover.",
+    text: "the stream's subjects overlap each other",
+    hint: "Remove the redundant subjects.",
   },
   {
     since: [10, 26],
     broken: (config) => listens(config, (subject) => subject === ">"),
-    text: 'a stream with the subject ">" needs no_ack',
-    hint: "Set no_ack, or narrower subjects.",
+    text: 'a stream with the subject ">" requires no_ack',
+    hint: "Set no_ack, or use more specific subjects.",
   },
   {
     since: [10, 26],
     broken: ({ subjects, num_replicas }) => (subjects ?? []).includes(">") && number(num_replicas) > 1,
     text: 'a stream with the subject ">" can only have one replica',
-    hint: `Pass ${Flag.replicas} 1, or set narrower subjects.`,
+    hint: `Pass ${Flag.replicas} 1, or use more specific subjects.`,
   },
   {
     since: [10, 26],
@@ -98,114 +98,114 @@ const rules: readonly ConfigRule[] = [
         config,
         (subject) => /^\$(?:JS|JSC|SYS)\./.test(subject) && overlapsOneOf(subject, ["$JS.>", "$JSC.>", "$SYS.>"]),
       ),
-    text: "a stream whose subjects overlap with the server's API needs no_ack",
-    hint: "Set no_ack, or other subjects.",
+    text: "a stream whose subjects overlap with the server's API requires no_ack",
+    hint: "Set no_ack, or use different subjects.",
   },
   {
     since: [11, 11],
     broken: (config) =>
       listens(config, (subject) => subject !== ">" && overlapsOneOf(subject, ["$JS.>", "$JSC.>", "$NRG.>", "$SYS.>"])),
-    text: "a stream whose subjects overlap with the server's API needs no_ack",
-    hint: "Set no_ack, or subjects whose first token is not a wildcard.",
+    text: "a stream whose subjects overlap with the server's API requires no_ack",
+    hint: "Set no_ack, or use subjects that do not start with a wildcard.",
   },
   {
     broken: (config) => mirrors(config) && ((config.subjects?.length ?? 0) > 0 || (config.sources?.length ?? 0) > 0),
     text: "a mirror cannot have subjects or sources",
-    hint: "Leave out the subjects and sources, or the mirror.",
+    hint: "Remove the subjects and sources, or the mirror.",
   },
   {
     since: [10, 26],
     broken: (config) => mirrors(config) && number(config.first_seq) > 0,
     text: "a mirror cannot have first_seq",
-    hint: "Leave it out.",
+    hint: "Remove first_seq.",
   },
   {
     since: [11, 11],
     broken: (config) => mirrors(config) && number(config.subject_delete_marker_ttl) > 0,
     text: "a mirror cannot have subject_delete_marker_ttl",
-    hint: "Leave it out.",
+    hint: "Remove subject_delete_marker_ttl.",
   },
   {
     since: [12, 8],
     broken: (config) =>
       mirrors(config) && (set(config.allow_msg_counter) || set(config.allow_atomic) || set(config.allow_msg_schedules)),
     text: "a mirror cannot have counters, atomic batches or schedules",
-    hint: "Leave out allow_msg_counter, allow_atomic and allow_msg_schedules.",
+    hint: "Remove allow_msg_counter, allow_atomic and allow_msg_schedules.",
   },
   {
     since: [14, 6],
     broken: (config) => mirrors(config) && set(config.allow_batched),
     text: "a mirror cannot have allow_batched",
-    hint: "Leave out allow_batched.",
+    hint: "Remove allow_batched.",
   },
   {
     since: [12, 8],
     broken: ({ sources, allow_msg_schedules }) => (sources?.length ?? 0) > 0 && set(allow_msg_schedules),
     text: "a stream with sources cannot have message schedules",
-    hint: "Leave out allow_msg_schedules, or the sources.",
+    hint: "Remove allow_msg_schedules, or the sources.",
   },
   {
     since: [11, 11],
     broken: ({ subject_delete_marker_ttl }) => between(subject_delete_marker_ttl, 0, second),
-    text: "subject_delete_marker_ttl is less than a second",
-    hint: "Set at least a second.",
+    text: "subject_delete_marker_ttl is less than 1 s",
+    hint: "Set subject_delete_marker_ttl to at least 1 s.",
   },
   {
     since: [12, 8],
     broken: ({ allow_msg_counter, allow_msg_ttl, discard, retention = "limits" }) =>
       set(allow_msg_counter) && (set(allow_msg_ttl) || discard === "new" || retention !== "limits"),
-    text: "a stream with counters needs discard: old, retention: limits and no message TTLs",
-    hint: "Change those settings, or leave out allow_msg_counter.",
+    text: "a stream with counters requires discard: old, retention: limits and no message TTLs",
+    hint: "Change discard, retention or allow_msg_ttl, or remove allow_msg_counter.",
   },
   {
     since: [12, 10],
     except: ["2.14.0", "2.14.1"],
     broken: ({ allow_msg_counter, allow_msg_schedules }) => set(allow_msg_counter) && set(allow_msg_schedules),
     text: "a stream with counters cannot have message schedules",
-    hint: "Leave out one of the two.",
+    hint: "Remove allow_msg_counter or allow_msg_schedules.",
   },
   {
     since: [12, 10],
     except: ["2.14.0", "2.14.1"],
     broken: ({ allow_msg_schedules, discard }) => set(allow_msg_schedules) && discard === "new",
-    text: "a stream with message schedules needs discard: old",
-    hint: "Set discard to old, or leave out allow_msg_schedules.",
+    text: "a stream with message schedules requires discard: old",
+    hint: "Set discard to old, or remove allow_msg_schedules.",
     instead: ({ max_msgs, max_bytes, max_msgs_per_subject }, server) => {
       if ([max_msgs, max_bytes, max_msgs_per_subject].some((most) => number(most) > 0)) return undefined;
-      const why = `${server} requires it for message schedules, and without limits it changes nothing`;
-      return { fields: { discard: "old" }, change: `discard is set to old: ${why}` };
+      const why = `required by ${server} for message schedules; no effect on a stream without limits`;
+      return { fields: { discard: "old" }, change: `discard: new → old (${why})` };
     },
   },
   {
     since: [12, 8],
     broken: ({ persist_mode, storage, num_replicas, allow_atomic }) =>
       persist_mode === "async" && (storage === "memory" || number(num_replicas) > 1 || set(allow_atomic)),
-    text: "persist_mode async needs one replica, file storage and no atomic batches",
-    hint: `Pass ${Flag.replicas} 1 or ${Flag.storage} file, or leave out persist_mode or allow_atomic.`,
+    text: "persist_mode async requires one replica, file storage and no atomic batches",
+    hint: `Pass ${Flag.replicas} 1 or ${Flag.storage} file, or remove persist_mode or allow_atomic.`,
   },
   {
     broken: ({ max_age, duplicate_window }) => number(max_age) < 0 || number(duplicate_window) < 0,
     text: "max_age or duplicate_window is negative",
-    hint: "Set it to 0: for max_age that means no limit.",
+    hint: "Set the negative value to 0. A max_age of 0 means unlimited.",
   },
   {
     until: 10,
     broken: ({ subjects }) => (subjects ?? []).some((subject) => api.covers(subject)),
-    text: "its subjects are a part of the server's API",
-    hint: "Set other subjects, or restore to nats-server 2.10 or newer.",
+    text: "the stream's subjects are reserved for the JetStream API",
+    hint: "Use different subjects, or restore to nats-server 2.10 or newer.",
   },
   {
     since: [11, 11],
     broken: ({ placement }) => Boolean((placement as { readonly preferred?: string } | null | undefined)?.preferred),
-    text: "its placement names a preferred server",
-    hint: "Leave out placement.preferred.",
+    text: "placement.preferred is not allowed in a stream configuration",
+    hint: "Remove placement.preferred.",
   },
   ...Object.entries(configWords).map(
     ([field, known]): ConfigRule => ({
       until: newestKnown.minor + 1,
       broken: (config) => Boolean(config[field]) && !known.includes(String(config[field])),
-      text: `it does not know this value of ${field}`,
-      hint: `Set it to ${known.join(" or ")}.`,
+      text: `unsupported value for ${field}`,
+      hint: `Set ${field} to ${known.join(" or ")}.`,
     }),
   ),
   ...copyingRules,

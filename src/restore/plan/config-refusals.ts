@@ -23,13 +23,13 @@ export function configRefusals(config: StreamConfig, target: RestoreTarget, hint
   if ((config.num_replicas ?? 1) > 1 && !target.clustered) {
     refuse(
       "replicas",
-      `the configuration asks for ${config.num_replicas} replicas, and this server is not in a cluster`,
+      `the stream requires ${config.num_replicas} replicas, but the server is not clustered`,
       `Pass ${Flag.replicas} 1.`,
     );
   }
   for (const { text, hint } of configFaults(config, target.version, (name) => futureConfig(target, name))) {
     const server = `nats-server ${target.version.text}`;
-    refuse("config", `${server} refuses the configuration: ${text}`, `${hints.config} ${hint}`);
+    refuse("config", `${server} would reject the configuration: ${text}`, `${hints.config} ${hint}`);
   }
   for (const other of overlapCandidates(target.streams, config.subjects ?? [])) {
     if (other.config.name === config.name) continue;
@@ -55,8 +55,8 @@ export function sourceRefusals(given: StreamConfig, version: ServerVersion): Ref
   return [
     {
       code: "source-fields",
-      text: `nats-server ${version.text} does not know ${lost.join(", ")}: the stream would copy the wrong messages`,
-      hint: `Pass ${Flag.streamConfig} with a mirror or sources that this server understands, or without them.`,
+      text: `nats-server ${version.text} does not support ${lost.join(", ")}, so the stream would copy the wrong messages`,
+      hint: `Pass ${Flag.streamConfig} with a mirror or sources that this server supports, or with neither.`,
     },
   ];
 }

@@ -43,7 +43,7 @@ export class ConsumerFit {
   reasonAgainst(name: string, config: Fields): string | undefined {
     const { deliver_subject: to } = config;
     if (to && this.#stream.subjects?.some((subject) => covers(subject, String(to)))) {
-      return `it delivers to "${to}", which is one of the stream's own subjects`;
+      return `its deliver subject "${to}" is one of the stream's own subjects`;
     }
     const filters = filtersOf(config);
     const tooNew = isAtLeast(this.#target.version, 2, 10) ? undefined : this.#before210(filters);
@@ -55,15 +55,17 @@ export class ConsumerFit {
     if (filter === undefined) return undefined;
     const server = `nats-server ${this.#target.version.text}`;
     if (more.length > 0 && this.#stream.retention === "workqueue" && this.#consumers > 1) {
-      return `${server} does not know filter_subjects, and without them it would take the work of other consumers`;
+      return `${server} does not support filter_subjects, and without a filter the consumer would take other consumers' messages`;
     }
     const { subjects, absent } = reachingSubjects(this.#stream, this.#target);
-    const needs = `${server} requires its filter to be one of the stream's subjects`;
-    if (subjects.length + absent.length === 0) return `${needs}, and those are left out`;
+    const needs = `${server} requires the filter to match a stream subject`;
+    if (subjects.length + absent.length === 0) return `${needs}, but the stream is restored without subjects`;
     if (more.length > 0 || subjects.some((own) => covers(own, filter) || covers(filter, own))) return undefined;
-    if (absent.length === 0) return `${needs}, and "${filter}" is not`;
+    if (absent.length === 0) return `${needs}, but "${filter}" does not`;
     // Another run may restore them first, so the consumer stays.
-    this.warnings.add(`${server} refuses its consumers with a filter until these streams exist: ${absent.join(", ")}`);
+    this.warnings.add(
+      `${server} will reject this stream's filtered consumers until these streams exist: ${absent.join(", ")}`,
+    );
     return undefined;
   }
 
@@ -71,7 +73,7 @@ export class ConsumerFit {
   #inQueue(name: string, config: Fields): string | undefined {
     const { ack_policy: acks, deliver_policy: start = "all" } = config;
     if (acks === "none" || acks === "all" || start !== "all") {
-      return "a work queue needs ack_policy: explicit and deliver_policy: all";
+      return "a work queue requires ack_policy: explicit and deliver_policy: all";
     }
     // Older servers allow two filters that overlap in part.
     const isStrict = isAtLeast(this.#target.version, 2, 10, 26);
@@ -80,7 +82,7 @@ export class ConsumerFit {
       const rivals = isWild(filter) ? [...this.#taken.keys()] : this.#wild;
       const theirs = rivals.find((one) => (isStrict ? subjectsOverlap(filter, one) : [filter, one].includes(">")));
       const other = this.#taken.get(theirs ?? filter);
-      if (other !== undefined) return `it shares messages with "${other}", which a work queue does not allow`;
+      if (other !== undefined) return `its filter overlaps with consumer "${other}", which a work queue does not allow`;
     }
     for (const filter of filters) this.#taken.set(filter, name);
     this.#wild.push(...filters.filter(isWild));
@@ -99,14 +101,14 @@ export function withRoomForConsumers(
   const most = Number(config.max_consumers ?? -1);
   if (most > 0) {
     if (count <= most) return config;
-    changes.push(`max_consumers is raised from ${most} to ${count}, as the backup has that many consumers`);
+    changes.push(`max_consumers: ${most} → ${count} (the number of consumers in the backup)`);
     return { ...config, max_consumers: count };
   }
   if (count <= defaultMostConsumers || !isAtLeast(target.version, 2, 15)) return config;
   if (limitsFor(target.account, config).max_consumers > 0) return config;
   changes.push(
-    `max_consumers is ${unlimited}: the backup has ${count} consumers, and by default nats-server ` +
-      `${target.version.text} allows ${defaultMostConsumers} to a stream without a limit of its own`,
+    `max_consumers: set to ${unlimited} (the backup contains ${count} consumers, but nats-server ` +
+      `${target.version.text} allows only ${defaultMostConsumers} per stream by default)`,
   );
   return { ...config, max_consumers: unlimited };
 }

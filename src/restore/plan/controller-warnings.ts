@@ -8,6 +8,6 @@ export function controllerWarnings({
 }: Pick<JetStreamApi, "topology" | "serverVersion">): readonly string[] {
   if (topology !== "cluster" || !versionRules(serverVersion).hangsAfterCollision) return [];
   return [
-    "pause controllers such as NACK first: before 2.11.9, a cluster can hang if one creates the stream meanwhile",
+    "pause controllers such as NACK first. Before nats-server 2.11.9, the cluster can hang if a controller creates the stream during the restore",
   ];
 }

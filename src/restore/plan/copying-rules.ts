@@ -60,7 +60,7 @@ export const copyingRules: readonly ConfigRule[] = [
       const most = Number(config.max_msg_size ?? 0);
       return most > 0 && localOrigins(config).some(({ name }) => Number(find(name)?.max_msg_size ?? 0) > most);
     },
-    text: "max_msg_size is smaller than that of a stream that it copies from",
+    text: "max_msg_size is smaller than the max_msg_size of an origin stream",
     hint: "Raise max_msg_size, or set it to -1.",
   },
   {
@@ -70,40 +70,40 @@ export const copyingRules: readonly ConfigRule[] = [
         const subjects = find(name)?.subjects ?? [];
         return Boolean(filter) && subjects.length > 0 && !overlapsAny(String(filter), subjects);
       }),
-    text: "a filter_subject matches no subject of the stream that it copies from",
-    hint: "Correct the filter, or leave out that source.",
+    text: "a filter_subject does not match any subject of the origin stream",
+    hint: "Correct the filter, or remove the source.",
   },
   {
     since: [10, 26],
     broken: (config) => localOrigins(config).some(({ name }) => !/^[^ \t\r\n\f.*>]+$/.test(name)),
-    text: "the name of a stream that it copies from is not valid",
-    hint: "Correct the name, or leave out that source.",
+    text: "a mirror or source has an invalid stream name",
+    hint: "Correct the name, or remove the source.",
   },
   {
     since: [10, 0],
     broken: ({ sources }) => distinct(sources ?? []).length < (sources?.length ?? 0),
-    text: "it has the same source twice",
-    hint: "Leave out one of the two.",
+    text: "the same source is listed twice",
+    hint: "Remove the duplicate source.",
     instead: ({ sources }, server) => ({
       fields: { sources: distinct(sources ?? []) },
-      change: `a source that is listed twice is listed once, as ${server} requires`,
+      change: `sources: duplicate entry removed (required by ${server})`,
     }),
   },
   {
     since: [10, 26],
     broken: (config) => localOrigins(config).some((one) => Boolean(one.filter_subject) && transformsOf(one).length > 0),
     text: "a mirror or source cannot have both filter_subject and subject_transforms",
-    hint: "Make the filter the src of a transform.",
+    hint: "Replace filter_subject with the src of a subject transform.",
   },
   {
     since: [10, 0],
     until: 11,
     broken: (config) => localOrigins(config).some((origin) => transformsOf(origin).some(({ src }) => !src)),
-    text: "one of its subject_transforms has no src",
+    text: "an entry in subject_transforms has no src",
     hint: 'Set src to ">".',
     instead: ({ mirror, sources }, server) => ({
       fields: mirror ? { mirror: withFullSource(mirror) } : { sources: (sources ?? []).map(withFullSource) },
-      change: `an empty src in subject_transforms is ">": it means the same, and ${server} requires it`,
+      change: `subject_transforms: empty src set to the equivalent ">" (required by ${server})`,
     }),
   },
   {
@@ -112,13 +112,13 @@ export const copyingRules: readonly ConfigRule[] = [
       const dest = republishOf(config)?.dest ?? "";
       return dest !== "" && dest !== ">" && overlapsAny(dest, config.subjects);
     },
-    text: "it republishes to its own subjects",
-    hint: "Change the dest of republish, or the subjects.",
+    text: "the stream republishes to its own subjects",
+    hint: "Change republish.dest or the stream's subjects.",
   },
   {
     broken: (config) => !isMapping(republishOf(config) ?? {}),
-    text: "the dest of republish does not fit its src",
-    hint: 'End both or neither with ">". In dest, write $1 for the first "*" of src, $2 for the second.',
+    text: "republish.dest is not a valid mapping for republish.src",
+    hint: 'If src or dest ends with ">", both must. In dest, use $1 for the first "*" in src and $2 for the second.',
   },
   {
     until: 10,
@@ -126,8 +126,8 @@ export const copyingRules: readonly ConfigRule[] = [
       const republish = republishOf(config);
       return republish !== undefined && !overlapsAny(republish.src || ">", subjectsOf(config));
     },
-    text: "the src of republish is none of its own subjects",
-    hint: "Leave out republish, or restore to nats-server 2.10 or newer.",
+    text: "republish.src does not match any of the stream's subjects",
+    hint: "Remove republish, or restore to nats-server 2.10 or newer.",
   },
   {
     until: 10,
@@ -136,19 +136,19 @@ export const copyingRules: readonly ConfigRule[] = [
       const used = (dest ?? "").split(".").reduce((sum, token) => sum + wildcardsIn(token), 0);
       return used < (src ?? "").split(".").filter((token) => token === "*").length;
     },
-    text: "the dest of republish does not use every wildcard of its src",
+    text: "republish.dest does not use every wildcard in republish.src",
     hint: "Change republish, or restore to nats-server 2.10 or newer.",
   },
   {
     until: 10,
     broken: (config) => mapsWith(config, /\{\{\s*(left|right)\s*\(/i),
-    text: "it maps subjects with left() or right()",
-    hint: "Change that dest, or restore to nats-server 2.10 or newer.",
+    text: "subject mappings with left() or right() are not supported",
+    hint: "Change the dest of the subject mapping, or restore to nats-server 2.10 or newer.",
   },
   {
     until: 12,
     broken: (config) => mapsWith(config, /\{\{\s*(random\s*\(|partition\s*\([^,)]*\))/i),
-    text: "it maps subjects with random(), or with a partition() that names no wildcard",
-    hint: "Change that dest, or restore to nats-server 2.12 or newer.",
+    text: "subject mappings with random(), or with partition() without a wildcard, are not supported",
+    hint: "Change the dest of the subject mapping, or restore to nats-server 2.12 or newer.",
   },
 ];

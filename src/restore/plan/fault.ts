@@ -29,7 +29,7 @@ export const notesWithFaults = ({ faults = [], notes = [] }: Some): readonly str
 
 /** Two lines for each fault. `about`: what its text begins with. Pure. */
 export const faultLines = ({ faults = [] }: Some, about = ""): readonly string[] =>
-  faults.flatMap(({ text, hint }) => [`WRONG: ${about}${text}`, `  ${hint}`]);
+  faults.flatMap(({ text, hint }) => [`Action required: ${about}${text}`, `  ${hint}`]);
 
 /** An error of a change that has stopped halfway, with what is wrong around it. Pure. */
 export const withFaults = (error: RelightError, faults: readonly Fault[]): RelightError =>

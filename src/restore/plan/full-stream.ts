@@ -15,16 +15,16 @@ export function fullLimit(config: StreamConfig, { messages, bytes }: Size): "max
 /** For a plan that fills a stream to a limit. `areBehindLive`: the old messages come after live ones. Pure. */
 export function fullWarnings(config: StreamConfig, size: Size, areBehindLive = false): readonly string[] {
   const limit = fullLimit(config, size);
-  const full = `the stream will be at its ${limit}`;
+  const full = `the stream will reach its ${limit} limit`;
   if (limit && config.discard === "new")
-    return [`${full}, and refuse new messages until there is room; raise that first`];
+    return [`${full} and reject new messages until space is freed. Raise the limit first`];
   if (config.discard === "new" && config.discard_new_per_subject)
-    return ["a subject that the old messages fill to max_msgs_per_subject will refuse new messages"];
+    return ["subjects that reach max_msgs_per_subject with the restored messages will reject new messages"];
   if (!areBehindLive) {
     const dropsJobs = limit !== undefined && config.retention === "workqueue";
-    return dropsJobs ? [`${full}, so each new job will remove an old one; raise that first`] : [];
+    return dropsJobs ? [`${full}, so each new job will evict an old job. Raise the limit first`] : [];
   }
-  const effect = "each new message will remove a live one before any old one; raise that first";
+  const effect = "new messages will evict current messages before the older restored messages. Raise the limit first";
   if (limit) return [`${full}, so ${effect}`];
   const mayFillSubject = size.messages >= limitOf(config.max_msgs_per_subject);
   return mayFillSubject ? [`in a subject that reaches max_msgs_per_subject, ${effect}`] : [];

@@ -6,11 +6,11 @@ import { spanText } from "../../time/duration.ts";
 /** What setting limits back changes, for a plan. Pure. */
 export const limitChanges = (config: StreamConfig, limits: Limits = {}): string[] =>
   limitNames.flatMap((name) =>
-    name in limits ? `${name} goes back from ${limitText(name, config)} to ${limitText(name, limits)}` : [],
+    name in limits ? `${name} reverted from ${limitText(name, config)} to ${limitText(name, limits)}` : [],
   );
 
 function limitText(name: keyof Limits, settings: Limits | StreamConfig): string {
   const limit = limitOf(settings[name]);
-  if (!Number.isFinite(limit)) return "no limit";
+  if (!Number.isFinite(limit)) return "unlimited";
   return name === "max_age" ? spanText(limit / 1e6) : name === "max_bytes" ? formatBytes(limit) : groupDigits(limit);
 }

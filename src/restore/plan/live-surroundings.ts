@@ -27,7 +27,7 @@ export interface LiveSurroundings {
   readonly inUse?: readonly string[] | undefined;
 }
 
-const mqttRestart = "MQTT needs a restart of its servers after the replacement; keep the devices away until then";
+const mqttRestart = "the MQTT servers must be restarted after the restore. Block device connections until then";
 
 /** Adds what becomes of the live messages and of the copies. `content`: what the backup gives the stream. Pure. */
 export function withSurroundings(
@@ -50,12 +50,12 @@ export function withSurroundings(
     action === "create" &&
     copies.some((copy) => copy.kind === "mirror" && !copy.stream.includes("/") && copy.seen > last);
   const skipped =
-    `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
+    `next sequence number: ${expected.streamLastSequence + 1} instead of ${last + 1}, ` +
     (mqttGap(stream, target.version) > 0
-      ? "so that the server takes no new message of QoS 2 for a duplicate"
-      : "because a copy has seen those before");
+      ? "so that new QoS 2 messages are not mistaken for duplicates"
+      : "because a mirror or sourcing stream has already seen the lower numbers");
   const liveLast = live.existing?.state.last_seq ?? 0;
-  const restart = `restart ordered consumers and watchers: they would skip new messages up to sequence ${liveLast}`;
+  const restart = `restart ordered consumers and watchers, or they will skip new messages up to sequence ${liveLast}`;
   const isReadAhead = action === "replace" && liveLast > expected.streamLastSequence && live.hasOrdered;
   return {
     ...plan,
@@ -75,7 +75,9 @@ export function withSurroundings(
           last,
         ),
       }),
-      ...(isMirrorAhead ? [`${Flag.ifExists} merge takes the messages after the backup from a mirror`] : []),
+      ...(isMirrorAhead
+        ? [`a mirror has messages that are newer than the backup. Use ${Flag.ifExists} merge to recover them`]
+        : []),
     ],
     ...(copies.length > 0 && { copies }),
     ...(leaving && { leaving }),

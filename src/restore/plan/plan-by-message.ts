@@ -56,16 +56,16 @@ export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, targe
   if (config.mirror) {
     refuse(
       "memory-mirror",
-      `${server} cannot restore the messages of a mirror in memory`,
-      "Create the mirror again: it copies its messages from its origin.",
+      `${server} cannot restore the messages of a mirror with memory storage`,
+      "Recreate the mirror. It will resync from its origin stream.",
     );
   }
   for (const [field, what] of [
     ["allow_msg_schedules", "scheduled messages would run again"],
-    ["allow_msg_counter", "counters would count them twice"],
+    ["allow_msg_counter", "counters would be incremented twice"],
   ] as const) {
     if (config[field] === true)
-      refuse("memory-headers", `messages would have to be published to ${server} again, and ${what}`);
+      refuse("memory-headers", `restoring to ${server} requires republishing the messages, so ${what}`);
   }
   if (config.retention === "interest" && !isAtLeast(target.version, 2, 10)) {
     refuse(
@@ -76,13 +76,16 @@ export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, targe
   if (limitsFor(target.account, config).max_bytes_required) {
     refuse(
       "account-max-bytes",
-      `${server} can only fill a stream in memory while it has no limits, and the account requires max_bytes`,
+      `${server} can only restore a memory stream with its limits temporarily removed, but the account requires max_bytes`,
       `Pass ${Flag.storage} file, or restore to nats-server 2.15 or newer.`,
     );
   }
   const gaps = gapsOf(facts);
   if (gaps > mostGaps) {
-    refuse("memory-gaps", `${gaps} sequences without a message would have to be published and removed one by one`);
+    refuse(
+      "memory-gaps",
+      `too many deleted sequence numbers (${gaps}): each would require publishing and deleting a placeholder message`,
+    );
   }
   return refusals;
 }
@@ -98,26 +101,26 @@ export function messageWarnings(
   const warnings: string[] = [];
   if (route === "through-mirror") {
     warnings.push(
-      `${server} cannot restore an archive into memory: Relight restores it into a temporary file stream, from which the server ` +
-        "copies the messages with their sequences and times; the server leaves out the headers Nats-Expected-* and Nats-Batch-*",
+      `${server} cannot restore directly to memory storage, so messages are copied through a temporary file stream. ` +
+        "Sequence numbers and timestamps are preserved, but Nats-Expected-* and Nats-Batch-* headers are removed",
     );
   } else if (facts.messages > 0) {
     warnings.push(
-      `${server} cannot restore an archive into memory: its messages are published again; they keep their sequences, get ` +
-        "the time of the restore, and may lose headers on which the server would act again",
+      `${server} cannot restore directly to memory storage, so messages are republished. They keep their sequence numbers, but get ` +
+        "new timestamps and may lose headers that the server would process again",
     );
     if (mayMirror(facts, target)) {
-      warnings.push("the messages would keep their times if the account had room for one more stream, in files");
+      warnings.push("preserving timestamps requires account limits that allow one additional file stream");
     }
     if (!isAtLeast(target.version, 2, 10)) {
-      warnings.push("messages are published to the stream's own subjects, so subscribers receive them again");
+      warnings.push("messages are published to the stream's own subjects, so subscribers will receive them again");
     }
-    if (Number(config.max_age ?? 0) > 0) warnings.push("max_age starts again at the restore");
+    if (Number(config.max_age ?? 0) > 0) warnings.push("max_age is counted from the time of the restore");
   }
   if (facts.consumers.some((consumer) => (consumer.state?.ack_floor.stream_seq ?? 0) > 0)) {
     warnings.push(
-      "consumers are created again: those with acknowledged messages start after their acknowledgement floor, with the deliver " +
-        "policy by_start_sequence, and count deliveries from 1",
+      "consumers are recreated. Consumers with acknowledged messages will resume after their ack floor (deliver " +
+        "policy by_start_sequence), and their delivery counts will restart at 1",
     );
   }
   return warnings;

@@ -26,17 +26,20 @@ export function checkAges(
   mayBeEmpty = false,
 ): Findings {
   if (expired === 0 || (config.max_age ?? 0) === 0) return { warnings: [], refusals: [] };
-  const text = `max_age would remove ${expired} of ${messages} messages ${when}`;
-  if (expired < messages || mayBeEmpty) return { warnings: [`${text}; ${Flag.liftMaxAge} keeps them`], refusals: [] };
-  const hint = `Pass ${Flag.liftMaxAge} to keep them, and set max_age again when you have what you need.`;
-  return { warnings: [], refusals: [{ code: "max-age", text: `${text}: the stream would be empty`, hint }] };
+  const text = `max_age will delete ${expired} of ${countText(messages, "message")} ${when}`;
+  if (expired < messages || mayBeEmpty)
+    return { warnings: [`${text}. Pass ${Flag.liftMaxAge} to keep them`], refusals: [] };
+  const hint = `Pass ${Flag.liftMaxAge} to keep the expired messages, and set max_age again when you no longer need them.`;
+  return { warnings: [], refusals: [{ code: "max-age", text: `${text}, leaving the stream empty`, hint }] };
 }
 
 export const checkTtl = (messages: number): readonly string[] =>
-  messages === 0 ? [] : [`${messages} messages have a time to live of their own; those that have expired are dropped`];
+  messages === 0
+    ? []
+    : [`messages with an expired per-message TTL will be dropped (${countText(messages, "message")} with a TTL)`];
 
 /** `when`: "it is restored". */
 export const checkCopying = ({ mirror, sources }: StreamConfig, when: string): readonly string[] =>
   mirror == null && (sources?.length ?? 0) === 0
     ? []
-    : [`the stream copies from other streams, and continues as soon as ${when}`];
+    : [`the stream will resume copying from its origin streams as soon as ${when}`];

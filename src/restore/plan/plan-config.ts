@@ -28,27 +28,27 @@ export function planConfig(
   const config: Record<string, unknown> = { ...filtered.config };
   if (options.config) {
     const fields = differingFields(comparedStream(source.config), comparedStream(options.config));
-    if (fields.length > 0) changes.push(`from the given configuration: ${fields.join(", ")}`);
+    if (fields.length > 0) changes.push(`overridden by the specified configuration: ${fields.join(", ")}`);
   }
   for (const field of filtered.dropped) {
-    changes.push(`${field} is left out: nats-server ${target.version.text} does not know it`);
+    changes.push(`${field}: removed (not supported by nats-server ${target.version.text})`);
   }
   applyPlacement(config, options, changes);
   if (options.storage !== undefined && options.storage !== (config.storage ?? "file")) {
-    changes.push(`storage is ${options.storage}`);
+    changes.push(`storage: ${config.storage ?? "file"} → ${options.storage}`);
     config.storage = options.storage;
   }
   rename(config, target, options, { changes, warnings });
   changes.push(...limitChanges(config as StreamConfig, options.limits));
   Object.assign(config, options.limits);
   if (options.liftMaxAge && Number(config.max_age ?? 0) > 0) {
-    changes.push("max_age is lifted");
+    changes.push("max_age: removed");
     config.max_age = 0;
   }
   const limits = config.consumer_limits as { readonly inactive_threshold?: number } | undefined;
   if (options.liftInactiveThreshold && limits?.inactive_threshold) {
     const { inactive_threshold: limit, ...rest } = limits;
-    changes.push(`consumer_limits.inactive_threshold, ${limit / 1e9} s, is lifted, as it applies to every consumer`);
+    changes.push(`consumer_limits.inactive_threshold: removed (was ${limit / 1e9} s for every consumer)`);
     config.consumer_limits = rest;
   }
   const firstSequence = Number(config.first_seq ?? 0);
@@ -57,7 +57,7 @@ export function planConfig(
     const first = facts.messages > 0 ? facts.firstSequence : facts.streamLastSequence + 1;
     if (rules.firstSequenceEmptiesStream || firstSequence > first) {
       changes.push(
-        `first_seq ${firstSequence} is left out, because nats-server ${target.version.text} would empty the stream`,
+        `first_seq: removed (${firstSequence} would make nats-server ${target.version.text} empty the stream)`,
       );
       delete config.first_seq;
     }
@@ -81,9 +81,9 @@ function rename(
   config.name = name;
   const [prefix] = /^(?:KV|OBJ)_/.exec(original) ?? [];
   if (prefix && !name.startsWith(prefix)) {
-    const kind = prefix === "KV_" ? "bucket" : "object store";
+    const kind = prefix === "KV_" ? "KV bucket" : "object store";
     warnings.push(
-      `"${name}" is a plain stream, and no ${kind}; for the ${kind} "${name}", pass ${shellCommand`--as ${prefix + name}`}`,
+      `"${name}" is restored as a plain stream. To create the ${kind} "${name}", pass ${shellCommand`--as ${prefix + name}`}`,
     );
   }
   changes.push(`renamed from ${original} to ${name}`);
@@ -97,10 +97,10 @@ function rename(
   if (!clash) return;
   delete config.subjects;
   changes.push(
-    `subjects are left out because they overlap with those of "${clash.config.name}": the stream receives no new messages`,
+    `subjects: removed because they overlap with stream "${clash.config.name}", so the restored stream will receive no new messages`,
   );
   if (config.mirror != null || ((config.sources as unknown[] | undefined)?.length ?? 0) > 0) {
-    warnings.push("it continues to copy from other streams, as the original does");
+    warnings.push("the renamed stream will keep copying from the same origin streams as the original");
   }
 }
 

@@ -27,28 +27,28 @@ export function planConsumers(
   const ahead = consumersAhead(facts);
   if (ahead.length > 0) {
     warnings.push(
-      `${consumerNames(ahead)} ${ahead.length === 1 ? "was" : "were"} ahead of the archive, which ends at ` +
-        `${facts.streamLastSequence}: restored, ${ahead.length === 1 ? "it continues" : "they continue"} from there`,
+      `${consumerNames(ahead)} ${ahead.length === 1 ? "was" : "were"} ahead of the backup and will resume after its last sequence number ` +
+        `(${facts.streamLastSequence})`,
     );
   }
   const fit = new ConsumerFit(config, target, facts.consumers.length);
   for (const consumer of facts.consumers) {
     if (rewritten && isOwnConsumer(consumer.config)) {
-      leaveOut.push({ name: consumer.name, reason: "Relight created it to read the stream" });
+      leaveOut.push({ name: consumer.name, reason: "temporary consumer created by Relight" });
       continue;
     }
     if (rewritten && isOrdered(consumer)) {
-      leaveOut.push({ name: consumer.name, reason: "it is an ordered consumer, which its client creates again" });
+      leaveOut.push({ name: consumer.name, reason: "ordered consumers are recreated by their clients" });
       continue;
     }
     const home = { stream: config, version: target.version, limits: limitsFor(target.account, config) };
     const { fields, notes, refusal } = adaptConsumer(consumer.config, home);
     const reason = isStreamName(consumer.name)
       ? (refusal ?? fit.reasonAgainst(consumer.name, consumer.config))
-      : "its name is not valid";
+      : "invalid consumer name";
     if (reason !== undefined) {
       leaveOut.push({ name: consumer.name, reason });
-      warnings.push(`consumer "${consumer.name}" is left out: ${reason}${howToCreate(consumer)}`);
+      warnings.push(`consumer "${consumer.name}" is skipped: ${reason}${howToCreate(consumer)}`);
       continue;
     }
     if (mayStartAgain(consumer, target)) change.push({ name: consumer.name, fields, keepsStart: true });
@@ -77,7 +77,9 @@ export function mayStartAgain(
 /** A consumer that is left out loses its position: says where a new one has to start. */
 function howToCreate({ state }: ConsumerFacts): string {
   const floor = state?.ack_floor.stream_seq ?? 0;
-  return floor === 0 ? "" : `; it had acknowledged up to ${floor}: create one that starts at ${floor + 1}`;
+  return floor === 0
+    ? ""
+    : `. Its ack floor was ${floor}, so create a replacement that starts at sequence ${floor + 1}`;
 }
 
 /**
@@ -102,7 +104,7 @@ export function planPushCopies(
     const subject = `_RELIGHT.DELIVER.${copy}.${name}`;
     change.push({ name, fields: { deliver_subject: subject } });
     changes.push(
-      `consumer "${name}" delivers to ${subject} instead of ${config.deliver_subject}, where programs of "${original}" listen`,
+      `consumer "${name}" delivers to ${subject}, because clients of "${original}" subscribe to ${config.deliver_subject}`,
     );
   }
   return { change, changes };

@@ -124,20 +124,20 @@ function hasEarlierHistory({ info, last }: LiveCopy, { existing, lastTime }: Cop
 /** What a copy will hold. `last`: the last sequence that the backup gives the origin. Pure. */
 export function copyText(copy: PlannedCopy, origin: string, last: number): string {
   const { stream, kind, seen, isExact, continuesAt, startSequence } = copy;
-  const who = kind === "mirror" ? `mirror "${stream}"` : `"${stream}", which sources "${origin}",`;
+  const who = kind === "mirror" ? `mirror "${stream}"` : `stream "${stream}" (sourcing from "${origin}")`;
   const keeps = isExact
     ? seen > last && copy.getsAgain === undefined
-      ? `keeps what it copied up to sequence ${seen}, also what the restored stream lacks after ${last}`
+      ? `will keep its messages up to sequence ${seen}, although the restored stream ends at ${last}`
       : seen === 0
-        ? "has copied nothing yet"
-        : `keeps what it copied up to sequence ${seen}`
-    : `does not show how far it has copied, probably up to sequence ${seen}`;
-  const start = startSequence === undefined ? "" : `; its source gets opt_start_seq ${startSequence} for that`;
-  return `${who} ${keeps}, and gets the messages from ${continuesAt} on${duplicatesText(copy, last)}${start}`;
+        ? "has not copied any messages yet"
+        : `will keep its messages up to sequence ${seen}`
+    : `has probably copied up to sequence ${seen} (exact position unknown)`;
+  const start = startSequence === undefined ? "" : `. Its source will be set to opt_start_seq ${startSequence}`;
+  return `${who} ${keeps}. It will resume at sequence ${continuesAt}${duplicatesText(copy, last)}${start}`;
 }
 
 function duplicatesText({ getsAgain, continuesAt, seen, isExact }: PlannedCopy, last: number): string {
-  if (getsAgain) return ", so it will hold some twice: their sequences change";
-  if (continuesAt <= Math.min(seen, last)) return ", some of them again";
+  if (getsAgain) return " and store some messages twice, because their sequence numbers change";
+  if (continuesAt <= Math.min(seen, last)) return " and receive some messages again";
   return isExact ? "" : ", so duplicates are possible";
 }

@@ -63,21 +63,23 @@ export function planLifetimes(
     if (limit !== undefined && lift) {
       change.push({ name, fields: liftedFields(consumer) });
       changes.push(
-        `consumer "${name}" is restored without its inactive_threshold; to set it again once its program runs: ` +
+        `consumer "${name}" is restored without its inactive_threshold. To set it again once the client is running: ` +
           shellCommand`nats consumer edit ${stream.name} ${name} --inactive-threshold ${limit / 1e9}s`,
       );
     } else if (limit !== undefined && !inUse.includes(name)) {
       const span = spanText((keptLimit(consumer) ?? limit) / 1e6);
       warnings.push(
-        `the server deletes consumer "${name}" and its position unless its program uses it within ${span} of the restore ` +
-          `(inactive_threshold); ${Flag.liftInactiveThreshold} keeps it`,
+        `consumer "${name}" and its position will be deleted unless a client uses it within ${span} of the restore ` +
+          `(inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
       );
     }
     const until = Date.parse(String(config.pause_until ?? ""));
     // A pause that ended before the last message does not matter.
-    if (until > now) warnings.push(`consumer "${name}" stays paused until ${new Date(until).toISOString()}`);
+    if (until > now) warnings.push(`consumer "${name}" will remain paused until ${new Date(until).toISOString()}`);
     else if (until > Date.parse(lastTime ?? "")) {
-      warnings.push(`consumer "${name}" was paused until ${new Date(until).toISOString()}, and delivers again at once`);
+      warnings.push(
+        `consumer "${name}" was paused until ${new Date(until).toISOString()} and will resume delivery immediately`,
+      );
     }
   }
   // MQTT's servers make new ones when they need them.
@@ -86,7 +88,7 @@ export function planLifetimes(
   const byLimit = Map.groupBy(ephemeral, (one) => keptLimit(one) ?? ownIdleLimit(one, stream) ?? ephemeralNs);
   for (const [limit, alike] of byLimit) {
     warnings.push(
-      `the server deletes ephemeral ${consumerNames(alike)} unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,
+      `ephemeral ${consumerNames(alike)} will be deleted unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,
     );
   }
   return { change, changes, warnings };
@@ -101,8 +103,6 @@ export function deletionNotes(consumers: readonly ConsumerFacts[], since: number
       .toISOString()
       .replace(/\.\d+Z$/, " UTC")
       .replace("T", " ");
-    return [
-      `the server deletes consumer "${consumer.name}" and its position at ${until} unless its program uses it before`,
-    ];
+    return [`consumer "${consumer.name}" and its position will be deleted at ${until} unless a client uses it first`];
   });
 }

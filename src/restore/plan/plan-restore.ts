@@ -61,7 +61,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const added = restored.filter(({ name }) => source.unarchived?.includes(name));
   if (added.length > 0) {
     changes.push(
-      `${consumerNames(added)}: added from the manifest; messages after the acknowledgement floor are delivered again`,
+      `${consumerNames(added)}: recreated from the manifest, so messages after the ack floor will be redelivered`,
     );
   }
   const change = merged([...consumers.change, ...lifetimes.change, ...copies.change]);

@@ -37,35 +37,37 @@ export function tailWarnings({ reason, name, skipping = [], restored, history }:
     isHeldBack &&
       history.messages > 0 &&
       restored.bytes >= noticeableBytes &&
-      `consumer "${name}" is so far behind that the tail is most of the stream; if nobody uses it, name a start with ${Flag.after} in place of ${Flag.tail}`,
-    restored.messages === 0 && history.messages > 0 && "the start is after its last message, so no message is restored",
-    skipping.length > 0 && `${skippers} may not have had all messages before the start, and will skip those`,
+      `consumer "${name}" is so far behind that most of the stream has to be restored. If the consumer is unused, pass ${Flag.after} instead of ${Flag.tail}`,
+    restored.messages === 0 &&
+      history.messages > 0 &&
+      "the requested start is after the last message, so no messages are restored",
+    skipping.length > 0 && `${skippers} will skip any unprocessed messages before the requested start`,
     history.messages > 0 &&
-      "until the history is back, a consumer that wants all messages gets too few, so a tail does not suit event sourcing",
+      "until the older messages are restored, consumers that replay the whole stream will miss them. Do not use a tail restore for event sourcing",
   ].filter((text) => text !== false);
 }
 
 const wholeTexts: Readonly<Record<Exclude<WholeReason, "origin">, string>> = {
-  "key-value": "the old messages of a KV bucket are the values of its keys",
-  objects: "the old messages of an object store are its objects",
-  mqtt: "the streams of MQTT hold sessions and retained messages",
-  counters: "old messages hold the totals of its counters",
-  schedules: "old messages are its schedules",
-  rollups: "it allows rollups, so an old message can be the state of a subject",
-  "per-subject": "it has a limit per subject, so an old message can be the state of a subject",
-  mirror: "it is a mirror, and has to match its origin",
-  sources: "it has sources, and would copy again what is left out",
-  queue: "it keeps only messages that are not acknowledged yet",
-  sealed: "it is sealed, so the history could not be added later",
-  "no-consumer": `no durable consumer tells which messages are needed; ${Flag.after} or ${Flag.firstSeq} names a start`,
+  "key-value": "old messages in a KV bucket can be current values",
+  objects: "old messages in an object store can be current objects",
+  mqtt: "MQTT streams contain sessions and retained messages",
+  counters: "old messages contain counter totals",
+  schedules: "old messages define message schedules",
+  rollups: "the stream allows rollups, so an old message can be a subject's current state",
+  "per-subject": "the stream has a per-subject limit, so an old message can be a subject's current state",
+  mirror: "a mirror must match its origin",
+  sources: "the stream would copy the omitted messages from its sources again",
+  queue: "the stream retains only unacknowledged messages",
+  sealed: "older messages cannot be added to a sealed stream later",
+  "no-consumer": `the stream has no durable consumer to determine the start (use ${Flag.after} or ${Flag.firstSeq})`,
 };
 
 /** Why nothing stays in the backup. Pure. */
 export function wholeText({ reason, name }: StreamStart): string {
-  if (reason === "origin") return `"${name}" copies from it`;
-  if (reason === "consumer") return `consumer "${name}" may still need its first message`;
-  if (reason === "duplicate-window") return "no message is older than its duplicate window";
-  return reason === "chosen" ? "no message is before the start" : wholeTexts[reason];
+  if (reason === "origin") return `"${name}" copies from this stream`;
+  if (reason === "consumer") return `consumer "${name}" may still need the first message`;
+  if (reason === "duplicate-window") return "all messages are within the duplicate window";
+  return reason === "chosen" ? "there are no messages before the requested start" : wholeTexts[reason];
 }
 
 export const secondsText = ({ seconds }: TimedAmount): string => spanText(seconds * 1_000, { roundUp: true });
@@ -77,14 +79,16 @@ export function tailLines(tail: TailPlan | undefined, isDone = false): readonly 
   const sized = (one: TimedAmount): string => `${countText(one.messages, "message")}, ${formatBytes(one.bytes)}`;
   const timed = (one: TimedAmount): string => `${sized(one)}, about ${secondsText(one)}`;
   if (history.messages === 0) {
-    return restored.messages > 0 ? [`Whole, because ${wholeText(tail)}${isDone ? "" : ` (${timed(restored)})`}.`] : [];
+    return restored.messages > 0
+      ? [`Full restore, because ${wholeText(tail)}${isDone ? "" : ` (${timed(restored)})`}.`]
+      : [];
   }
   const why =
     reason === "consumer"
-      ? `the oldest that consumer "${name}" may still need`
+      ? `the oldest message that consumer "${name}" may still need`
       : reason === "chosen"
         ? "as requested"
         : "which covers the duplicate window and every consumer";
-  const start = `The tail begins at sequence ${groupDigits(firstSequence)}, ${why}.`;
-  return isDone ? [start] : [start, `Restored now: ${timed(restored)}.`, `Left in the backup: ${timed(history)}.`];
+  const start = `The tail starts at sequence ${groupDigits(firstSequence)}, ${why}.`;
+  return isDone ? [start] : [start, `To restore: ${timed(restored)}.`, `Left in the backup: ${timed(history)}.`];
 }

@@ -222,10 +222,7 @@ function plannedEdit(
   const name = restoreName(original, target, options);
   const renamesBucket = bucketRules(original, name).length > 0;
   if (options.config && renamesBucket) {
-    throw new RelightError(
-      "USAGE",
-      `${Flag.streamConfig} cannot be combined with a new name for a KV bucket or an object store`,
-    );
+    throw new RelightError("USAGE", `${Flag.streamConfig} cannot be used when renaming a KV bucket or an object store`);
   }
   const intoMemory =
     facts.format === "v1" && (options.storage ?? options.config?.storage ?? config.storage) === "memory";
@@ -267,7 +264,7 @@ function estimate(basis: RestoreBasis): Content {
   return {
     facts: withoutConsumersAhead(factsOfSequences(live, said, consumers)),
     expired: before === undefined ? 0 : live.countUpTo(lastBefore?.(before) ?? 0),
-    warnings: config.allow_msg_ttl === true ? ["messages whose own time to live is over are dropped"] : [],
+    warnings: config.allow_msg_ttl === true ? ["messages with an expired per-message TTL will be dropped"] : [],
     basis: "described",
     kept: live,
   };
@@ -275,7 +272,7 @@ function estimate(basis: RestoreBasis): Content {
 
 /** One of a plan's `changes`. Pure. */
 export const leftOutText = (count: number, all: number): string =>
-  `${groupDigits(count)} of ${groupDigits(all)} messages are left out, as requested`;
+  `${groupDigits(count)} of ${groupDigits(all)} messages excluded, as requested`;
 
 function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
   if (!edit) return [];
@@ -317,7 +314,7 @@ export function refusal({ plan }: PreparedRestore): RelightError {
       hint: exists.hint,
     });
   }
-  return new RelightError("RESTORE_REFUSED", `"${plan.stream}" is not restored: ${reasons.join("; ")}`, {
+  return new RelightError("RESTORE_REFUSED", `cannot restore stream "${plan.stream}": ${reasons.join("; ")}`, {
     context: { stream: plan.stream, refusals: plan.refusals.map(withCure) },
     hint: plan.refusals.map((reason) => reason.hint).join(" "),
   });

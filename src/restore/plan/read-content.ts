@@ -135,7 +135,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
     if (bytes > maxPayload) {
       return {
         code: "max-payload",
-        text: `message ${sequence[row]} has to be published again, but it has ${bytes} bytes, and max_payload is ${maxPayload}`,
+        text: `message ${sequence[row]} must be republished, but its size (${bytes} bytes) exceeds max_payload (${maxPayload})`,
         hint: `Pass ${Flag.storage} file, or raise the server's max_payload.`,
       };
     }
@@ -145,7 +145,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
     return {
       code: "binary-subject",
       text: `the subject of message ${sequence[row]} is not valid UTF-8, so it cannot be published`,
-      hint: `Restore the stream to file storage (${Flag.storage} file), which accepts such subjects, or leave these messages out with ${Flag.subject}.`,
+      hint: `Pass ${Flag.storage} file, which supports non-UTF-8 subjects, or filter out the messages with ${Flag.subject}.`,
     };
   }
   return undefined;

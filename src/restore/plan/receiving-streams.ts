@@ -33,7 +33,7 @@ export const republishingInto = (stream: StreamInfo, streams: readonly StreamInf
 export const republishedWarnings = (stream: StreamInfo, streams: readonly StreamInfo[]): readonly string[] =>
   republishingInto(stream, streams).map(
     ({ config }) =>
-      `what "${config.name}" republishes during the swap is not stored here; stop its publishers, or append`,
+      `messages that "${config.name}" republishes during the swap will not be stored in this stream. Stop its publishers, or append instead of swapping`,
   );
 
 /** For a swap before nats-server 2.14. The old stream's consumer stays at its origin for a while, and acknowledges nothing. Pure. */
@@ -42,7 +42,7 @@ export const queueOriginWarnings = (config: StreamConfig, streams: readonly Stre
     .filter((one) => originNames(config).includes(one.config.name) && one.config.retention === "workqueue")
     .map(
       ({ config: { name } }) =>
-        `"${name}" may keep the jobs that are copied in the first 10 s after the swap, and fill up; stop its publishers for that time`,
+        `"${name}" may fill up, because it may retain jobs that are copied in the first 10 s after the swap. Stop its publishers during that time`,
     );
 
 /** What an append brings a copy or a target of `republish`. */
@@ -64,8 +64,8 @@ export function staleReadFaults(origin: string, copies: readonly StreamInfo[], l
     ({ config, state }) => config.mirror && config.mirror_direct && state.messages > 0 && state.last_seq > last,
   );
   return stale.map(({ config: { name } }) => ({
-    text: `its mirror "${name}" keeps the later messages and has mirror_direct, so some reads of "${origin}" still get those`,
-    hint: `Create the mirror again, or switch that off: ${shellCommand`nats stream edit ${name} --no-allow-mirror-direct`}`,
+    text: `mirror "${name}" has mirror_direct enabled and still contains messages newer than the backup, so some reads of "${origin}" will return them`,
+    hint: `Recreate the mirror, or disable mirror_direct: ${shellCommand`nats stream edit ${name} --no-allow-mirror-direct`}`,
   }));
 }
 
@@ -81,8 +81,8 @@ export function copiedAgainWarnings(
   if (!config.sources?.length) return [];
   const receivers = receivingStreams(config, streams).filter((one) => one.config.name !== config.name);
   const names = [...(hasConsumers ? ["its consumers"] : []), ...receivers.map((one) => `"${one.config.name}"`)];
-  const cause = "it may copy messages again that its sources got after the backup";
-  return names.length > 0 ? [`${cause}, so ${shortNameList(names)} may get those messages twice`] : [];
+  const cause = "the stream may re-copy messages that its sources received after the backup";
+  return names.length > 0 ? [`${cause}, so ${shortNameList(names)} may receive duplicates`] : [];
 }
 
 /** For a swap, after which an interest stream keeps all its messages for a while, until its copies are back. Pure. */
@@ -90,8 +90,8 @@ export function keptForCopiesWarnings(config: StreamConfig, streams: readonly St
   const limits = (["max_msgs", "max_bytes"] as const).filter((limit) => Number.isFinite(limitOf(config[limit])));
   const hasCopies = streams.some((one) => originNames(one.config).includes(config.name));
   if (config.retention !== "interest" || limits.length === 0 || !hasCopies) return [];
-  const effect = config.discard === "new" ? "refuse new messages" : "remove unread messages";
+  const effect = config.discard === "new" ? "reject new messages" : "evict unread messages";
   return [
-    `for its copies it keeps every message for 3 min after the swap, so ${limits.join(" or ")} may ${effect}; raise that first, or append`,
+    `the stream will retain all messages for 3 min after the swap, until mirrors and sourcing streams reconnect, so ${limits.join(" or ")} may ${effect}. Raise the limit first, or append instead of swapping`,
   ];
 }

@@ -89,8 +89,8 @@ export function replicaLag(
   if (lateConsumers.length > 0) parts.push(`the replicas of ${consumerNames(lateConsumers)}`);
   return {
     text:
-      `${parts.join(" and ")} have not caught up yet: until they have, the loss of ${cluster?.leader ?? "the leader"} can lose ` +
-      "restored data; watch them with relight cluster status",
+      `${parts.join(" and ")} are still catching up. Restored data may be lost if ${cluster?.leader ?? "the leader"} fails ` +
+      "before they finish. Monitor them with relight cluster status",
     worthWaiting: all.some(({ offline }) => !offline),
   };
 }

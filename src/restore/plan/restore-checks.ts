@@ -48,30 +48,33 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
   const { name } = config;
   if (outcome === "skip" && halfMade) {
     return [
-      { code: "half-made", text: leftoverText(halfMade), hint: `Pass ${Flag.ifExists} replace, once no restore runs.` },
+      {
+        code: "half-made",
+        text: leftoverText(halfMade),
+        hint: `Make sure that no other restore is running, then pass ${Flag.ifExists} replace.`,
+      },
     ];
   }
   if (outcome === "replace" && options.ifExists === "replace" && existing === undefined) {
-    const text = `"${name}" exists but does not answer, so no safety backup of it can be made`;
+    const text = `cannot create a safety backup: stream "${name}" exists but did not respond`;
     return [{ code: "offline", text, hint: offlineStreamHint }];
   }
   if (outcome !== "fail") return [];
   const text = `Stream "${name}" already exists`;
-  if (existing === undefined)
-    return [{ code: "exists", text: `${text}, but does not answer`, hint: offlineStreamHint }];
+  if (existing === undefined) return [{ code: "exists", text: `${text} but did not respond`, hint: offlineStreamHint }];
   return halfMade
     ? [
         {
           code: "exists",
-          text: `${text}, half-made by a restore that was killed or still runs`,
-          hint: `If no restore runs, pass ${Flag.ifExists} replace, which restores it again after a safety backup of what is there.`,
+          text: `${text} but is incomplete: an earlier restore was interrupted or is still running`,
+          hint: `If no other restore is running, pass ${Flag.ifExists} replace to replace the incomplete stream after a safety backup.`,
         },
       ]
     : [
         {
           code: "exists",
           text,
-          hint: `Pass ${Flag.ifExists} merge to add what it has lost, ${Flag.ifExists} skip to leave it, ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
+          hint: `Pass ${Flag.ifExists} merge to restore the missing messages, ${Flag.ifExists} skip to skip the stream, ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
         },
       ];
 };
@@ -97,14 +100,14 @@ const checkSequences: RefusalCheck = (one) => {
 
 const checkConfig: RefusalCheck = ({ config, target }) =>
   configRefusals(config, target, {
-    config: `Pass ${Flag.streamConfig} with a corrected one.`,
-    subjects: `Change one of them, pass ${Flag.streamConfig} with other subjects, or restore under another name: ${Flag.ifExists} side-by-side, or ${Flag.as} NAME.`,
+    config: `Pass ${Flag.streamConfig} with a corrected stream configuration.`,
+    subjects: `Change the subjects of the existing stream, pass ${Flag.streamConfig} with different subjects, or restore under another name with ${Flag.ifExists} side-by-side or ${Flag.as} NAME.`,
   });
 
 const checkUnanswered: WarningCheck = ({ target }) =>
   target.missing.length === 0
     ? []
-    : [`streams that do not answer could not be checked for overlapping subjects: ${target.missing.join(", ")}`];
+    : [`cannot check for overlapping subjects in streams that did not respond: ${target.missing.join(", ")}`];
 
 /** The user has asked for a work queue, but not for the loss of consumers that it cannot have. */
 const checkNewQueue: RefusalCheck = ({ source, config, target }) => {
@@ -114,7 +117,8 @@ const checkNewQueue: RefusalCheck = ({ source, config, target }) => {
   for (const { name, config: own } of consumers) {
     const reason = fit.reasonAgainst(name, own);
     if (reason === undefined) continue;
-    const hint = "Keep the retention of the backup, or restore a copy made with relight archive edit --no-consumers.";
+    const hint =
+      "Keep the backup's retention policy, or restore a copy created with relight archive edit --no-consumers.";
     return [{ code: "config", text: `consumer "${name}" cannot be restored: ${reason}`, hint }];
   }
   return [];
@@ -127,10 +131,10 @@ const checkNewQueue: RefusalCheck = ({ source, config, target }) => {
 const checkFinishedJobs: WarningCheck = ({ source, config, target }) => {
   const finished = source.acknowledged ?? source.facts.acknowledged;
   if (config.retention !== "workqueue" || source.config.retention === "workqueue" || finished === 0) return [];
-  const jobs = `${source.acknowledged === undefined ? "up to " : ""}${countText(finished, "finished job")}`;
+  const jobs = `${source.acknowledged === undefined ? "up to " : ""}${countText(finished, "completed job")}`;
   return [
-    `the work queue ${target.clustered ? "may keep" : "keeps"} ${jobs}, which a consumer gets if it is created again; ` +
-      `${Flag.firstSeq} leaves the oldest messages out`,
+    `the work queue ${target.clustered ? "may retain" : "will retain"} ${jobs}, which a recreated consumer would receive again. ` +
+      `Pass ${Flag.firstSeq} to omit the oldest messages`,
   ];
 };
 
@@ -138,7 +142,9 @@ const checkFinishedJobs: WarningCheck = ({ source, config, target }) => {
 const checkLaterJobs: WarningCheck = ({ source, config, outcome }) => {
   const open = source.facts.messages - (source.acknowledged ?? 0);
   if (config.retention !== "workqueue" || outcome === "merge" || open <= 0) return [];
-  return [`the work queue hands out up to ${countText(open, "job")}, also those that were finished after the backup`];
+  return [
+    `the work queue will deliver up to ${countText(open, "job")}, including any that were completed after the backup`,
+  ];
 };
 
 const checkLimits: RefusalCheck = (one) => {
@@ -157,14 +163,14 @@ const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) =>
   const inMemory = config.storage === "memory";
   if (until === undefined || !(inMemory || (route === "as-is" && facts.format === "v2"))) return [];
   return [
-    `messages from before the backup are stored twice if they are published again before ${new Date(until).toISOString()}: ` +
-      "the restored stream does not know their Nats-Msg-Id (duplicate_window)" +
-      (inMemory ? `; with ${Flag.storage} file it does` : ""),
+    `messages from before the backup will not be deduplicated if they are republished before ${new Date(until).toISOString()}, ` +
+      "because Nats-Msg-Id tracking (duplicate_window) is not restored" +
+      (inMemory ? `. Pass ${Flag.storage} file to restore it` : ""),
   ];
 };
 
 const keepLeader =
-  "let no leader step down before the stream has copied a new message from each source: only the first leader knows its positions";
+  "avoid leader changes until the stream has copied a new message from each source, because only the first leader knows the source positions";
 
 const checkSources: WarningCheck = ({ config, target, route, rules, options }) => {
   if ((config.sources?.length ?? 0) === 0 || !rules.remembersOrigins) return [];
@@ -173,24 +179,24 @@ const checkSources: WarningCheck = ({ config, target, route, rules, options }) =
   if (route === "as-is") {
     return [
       config.storage === "memory"
-        ? "a stream in memory is restored without its position in its sources: it copies everything again from sources with a new " +
-          `creation time, which most restored streams have; pass ${Flag.storage} file, or ${Flag.streamConfig} without sources`
-        : "a stream with gaps this large is restored without its position in its sources: it copies everything again from " +
-          `sources with a new creation time; pass ${Flag.streamConfig} without sources`,
+        ? "source positions are not restored for a memory stream, so it will re-copy all messages from sources that have a new " +
+          `creation time (as most restored streams do). Pass ${Flag.storage} file, or ${Flag.streamConfig} without sources`
+        : "source positions are not restored for a stream with very large sequence gaps, so it will re-copy all messages from " +
+          `sources that have a new creation time. Pass ${Flag.streamConfig} without sources`,
     ];
   }
   if (!target.clustered) return [];
   return [
-    "in a cluster a restored stream gets a new creation time, and this server version copies everything again from sources with " +
-      `a new one: restore the stream and its sources in one run, or pass ${Flag.streamConfig} without sources` +
-      (Number(config.num_replicas ?? 1) > 1 ? `; ${keepLeader}` : ""),
+    "this server version re-copies all messages from a source that was restored in a cluster, because its creation time " +
+      `changes. Restore the stream and its sources in one run, or pass ${Flag.streamConfig} without sources` +
+      (Number(config.num_replicas ?? 1) > 1 ? `. Also ${keepLeader}` : ""),
   ];
 };
 
 const checkPending: WarningCheck = ({ source, target, route }) => {
   const restates = source.facts.format === "v2" && target.clustered && route === "as-is";
   const pending = source.facts.consumers.some((consumer) => (consumer.state?.pending ?? 0) > 0);
-  return restates && pending ? ["consumers with unacknowledged messages get them again"] : [];
+  return restates && pending ? ["unacknowledged messages will be redelivered"] : [];
 };
 
 const checkMessageRoute: WarningCheck = (one) => {
@@ -202,8 +208,8 @@ const checkLeftovers: WarningCheck = ({ source, target, options, config }) => {
   const backedUp = options.config ? undefined : holderOf(source).leftover;
   const incomplete =
     backedUp &&
-    `this backup is incomplete, because it was taken after a restore of "${backedUp.of}" was killed: restore an older one, or ` +
-      `pass ${Flag.streamConfig} with the stream's own configuration`;
+    `this backup is incomplete because it was taken after an interrupted restore of "${backedUp.of}". Restore an older backup, or ` +
+      `pass ${Flag.streamConfig} with the stream's original configuration`;
   const origins = leftoversOf(target.streams, config.name).filter(({ kind }) => kind === "origin");
   return [...(incomplete ? [incomplete] : []), ...origins.map(leftoverText)];
 };
@@ -214,7 +220,7 @@ const ages = ({ source, config, route, outcome, options }: RestoreCase): Finding
     route === "by-message" || outcome === "merge" ? 0 : source.expired,
     source.facts.messages,
     config,
-    "at once",
+    "immediately",
     // Applications need the stream and its consumers, also without a message.
     outcome !== "replace" && (options.isOfMany || options.withOrigins),
   );
@@ -261,13 +267,13 @@ export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): reado
   const replicas = targetStreams(target).byName.get(stream)?.cluster?.replicas ?? [];
   const offline = replicas.filter((replica) => replica.offline).map(({ name }) => name);
   if (offline.length === 0 || versionRules(target.version).placesOnOfflineServers) return refusals;
-  const text = `nats-server ${target.version.text} creates a stream only on servers that are online, and these are not: ${offline.join(", ")}`;
-  return [...refusals, noWayBack(text, "Start them, or move the stream to other servers.")];
+  const text = `nats-server ${target.version.text} cannot create a stream on offline servers: ${offline.join(", ")}`;
+  return [...refusals, noWayBack(text, "Start the offline servers, or move the stream to other servers.")];
 }
 
 /** `hint`: what would make the way back possible. */
 export const noWayBack = (reason: string, hint?: string): Refusal => ({
   code: "no-way-back",
-  text: `the existing stream could not be put back if the restore failed: ${reason}`,
-  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name with ${Flag.as}, or back the stream up and delete it yourself.`,
+  text: `a rollback would be impossible if the restore failed: ${reason}`,
+  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name with ${Flag.as}, or back up and delete the existing stream manually.`,
 });

@@ -32,11 +32,14 @@ export function roomForSwap(version: ServerVersion, { config, state }: StreamInf
 /** What a plan says of the room that it needs beyond the live stream's. Undefined if that is too little to test. Pure. */
 export function roomText(bytes: number, config: StreamConfig, isClustered: boolean): string | undefined {
   if (bytes < smallRoomBytes) return undefined;
-  const needs = `${isClustered ? "each of its servers" : "the server"} needs ${formatBytes(bytes)} more room`;
-  if (config.storage === "memory") return `${needs}, which is tested first`;
+  const size = formatBytes(bytes);
+  const servers = isClustered ? "each server that hosts the stream" : "the server";
+  if (config.storage === "memory")
+    return `${servers} requires an additional ${size} of memory, which will be checked first`;
+  const advice = `Make sure ${size} is available on ${servers}`;
   return isClustered
-    ? `${needs}; their limits are tested first, but Relight cannot see their disks`
-    : `${needs}, and Relight cannot see its disk; look at that first, because a full disk can stop other streams`;
+    ? `cannot check free disk space, only JetStream limits. ${advice}`
+    : `cannot check free disk space. ${advice}, because a full disk can stop other streams`;
 }
 
 /** For the plan of a replacement. Pure. */

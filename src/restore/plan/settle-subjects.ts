@@ -70,7 +70,7 @@ function withOnly(state: StreamState, config: StreamConfig, kept: readonly strin
     config: kept.length > 0 ? { ...config, subjects: [...kept] } : rest,
     warnings: [
       ...(state.warnings ?? []),
-      `it comes back without ${lost}, because the newer backup of ${by} has such a subject`,
+      `subjects that overlap with the newer backup of ${by} are not restored: ${lost}`,
     ],
   };
 }

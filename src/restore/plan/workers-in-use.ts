@@ -65,7 +65,7 @@ export async function workerWarnings(
   const stream = config.name;
   const names = withWorkers(consumers, currentDate().getTime());
   if (names.length === 0) return [];
-  const whose = `the workers of ${consumerNames(names.map((name) => ({ name })))}`;
+  const whose = `clients of ${consumerNames(names.map((name) => ({ name })))}`;
   const [first] = withWaitingPulls(consumers);
   // The server refuses an empty request.
   const mayUpdate =
@@ -75,13 +75,13 @@ export async function workerWarnings(
       (error: unknown) => isRelightError(error, "API_ERROR"),
     ));
   const expiring = consumersInUse(consumers, currentDate().getTime()).filter((one) => !canBeKept(one, config));
-  const limit = "raise the inactive_threshold of the stream's consumer_limits to 1 min first";
+  const limit = "Raise the stream's consumer_limits.inactive_threshold to 1 min first";
   return [
     mayUpdate
       ? `${whose} may pause for about a minute`
-      : `${whose} may stop until they are restarted, because this user may not update consumers`,
+      : `${whose} may stall until they are restarted, because this user has no permission to update consumers`,
     ...(expiring.length > 0
-      ? [`the server may delete ${consumerNames(expiring)} before a worker is back; ${limit}`]
+      ? [`the server may delete ${consumerNames(expiring)} before a client reconnects. ${limit}`]
       : []),
   ];
 }

@@ -139,7 +139,7 @@ async function transfer(
   if (pinned !== config) late = undefined;
   const notes: string[] = [];
   const recreate = (names: readonly string[]): Promise<void> => {
-    notes.push(...names.map((name) => `consumer "${name}" was missing after the restore, and was created again`));
+    notes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
     return recreateDropped(session.api, config, prepared, names);
   };
   let proven =
@@ -217,7 +217,7 @@ export async function replicaNotes(
 
 /** After a swap, a follower sometimes begins to copy 5 s late, while the server calls it current. Pure. */
 export function restartNotes({ config: { num_replicas = 1 } }: StreamInfo): readonly string[] {
-  const why = "a replica may still be copying. First compare the replicas with relight cluster verify";
+  const why = "a replica may still be catching up. First compare the replicas with relight cluster verify";
   return num_replicas > 1 ? [`do not restart servers or change leaders yet: ${why}`] : [];
 }
 

@@ -11,7 +11,7 @@ export const isDiskFull = (error: unknown): boolean =>
 /** Adds what a full disk has done to the server's other streams. Other errors stay as they are. Pure. */
 export function withStoppedStreams(error: RelightError): RelightError {
   if (!isDiskFull(error)) return error;
-  const message = `${error.message}. The server's disk was full for a moment, so other streams may have stopped`;
-  const hint = hintWith`${hintOf(error)} If publishers of any stream get errors, make room and restart that nats-server.`;
+  const message = `${error.message}. The server's disk was temporarily full, so other streams may have stopped`;
+  const hint = hintWith`${hintOf(error)} If publishers of any stream get errors, free up disk space and restart the affected nats-server.`;
   return new RelightError(error.code, message, { cause: error, context: error.context, hint });
 }

@@ -75,7 +75,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   if (outcome.arrived > 0) {
     const before = plan.expected.streamLastSequence;
     const writers = await whoWrites(api, info, before);
-    const note = `${outcome.arrived} messages arrived after the restore (last sequence ${before} → ${info.state.last_seq}), from ${writers}`;
+    const note = `${countText(outcome.arrived, "message")} arrived after the restore (last sequence ${before} → ${info.state.last_seq}), from ${writers}`;
     outcome = { ...outcome, notes: [...outcome.notes, note], arrivedNote: note };
   }
   // A 2.15 snapshot may have consumers of Relight itself. If this fails, the server deletes them later.
@@ -95,14 +95,14 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
     await inParallel(samples, atOnce, read);
   } catch (error) {
     if (!isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) throw error;
-    const note = `the message counts match, but no message could be read back: ${error.message}`;
+    const note = `the message counts match, but reading sample messages failed: ${error.message}`;
     return { info, outcome: { ...outcome, notes: [...outcome.notes, note] } };
   }
   if (unreadable.length === 0) return { info, outcome };
   // A message may have been deleted in the meantime.
   const again = await api.streamInfo(plan.stream);
   if (again.state.messages < info.state.messages) return { info: again, outcome };
-  return { info, outcome: { ...outcome, mismatches: [`sequences that cannot be read: ${unreadable.join(", ")}`] } };
+  return { info, outcome: { ...outcome, mismatches: [`unreadable sequence numbers: ${unreadable.join(", ")}`] } };
 }
 
 /** A cluster lists consumers only after this time if one of them has no leader yet. */
@@ -138,9 +138,13 @@ export async function proveAfterLostAnswer(
 }
 
 function mismatch(stream: string, outcome: RestoreOutcome): RelightError {
-  return new RelightError("RESTORE_MISMATCH", `restore of "${stream}": ${outcome.mismatches.join("; ")}`, {
-    context: { stream, mismatches: outcome.mismatches },
-  });
+  return new RelightError(
+    "RESTORE_MISMATCH",
+    `verification of restored stream "${stream}" failed: ${outcome.mismatches.join("; ")}`,
+    {
+      context: { stream, mismatches: outcome.mismatches },
+    },
+  );
 }
 
 /**
@@ -159,15 +163,15 @@ const mostRead = 16;
 /** Headers that tell who wrote a message. Source: nats-server `server/stream.go`, `server/scheduler.go`. */
 const writers = [
   // This must come first, because copies keep the headers of the original message.
-  [/^Nats-Stream-Source:/im, "the streams that it copies from"],
-  [/^Nats-Marker-Reason:/im, "the server itself, which adds delete markers for expired messages"],
-  [/^Nats-Scheduler:/im, "scheduled messages that were due"],
+  [/^Nats-Stream-Source:/im, "source streams"],
+  [/^Nats-Marker-Reason:/im, "the server (delete markers for expired messages)"],
+  [/^Nats-Scheduler:/im, "message schedules"],
 ] as const;
 
 /** Says who wrote the messages after a sequence: a stream can grow even if nobody publishes to it. */
 export async function whoWrites(api: JetStreamApi, info: StreamInfo, after: number): Promise<string> {
   const { config, state } = info;
-  if (config.mirror) return "the stream that it mirrors";
+  if (config.mirror) return "the mirror's origin stream";
   const found = new Set<string>();
   for (let seq = state.last_seq; seq > after && seq > state.last_seq - mostRead; seq--) {
     try {

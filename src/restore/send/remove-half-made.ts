@@ -42,21 +42,20 @@ export async function removeHalfMade(
     return undefined;
   };
   const seen = await until(uncancelled(context), isUnknown ? timings.cutOffRestore : afterRefusal, remove);
-  if (seen === "other") return `a stream "${plan.stream}" exists that this run did not create; it was not touched`;
+  if (seen === "other")
+    return `the existing stream "${plan.stream}" was not created by this restore and was left unchanged`;
   if (seen === "none") return undefined;
   try {
     if (!(await session.api.findStream(plan.stream)) && !(await isStub(session, plan.stream))) return undefined;
   } catch (probeError) {
     failure ||= probeError instanceof Error ? probeError.message : String(probeError);
   }
-  if (looked) return `the stream "${plan.stream}" was left half-made and could not be removed (${failure})`;
-  const unclear = `a half-made stream "${plan.stream}" may be left (${failure}): check with ${shellCommand`relight stream info ${plan.stream}`}`;
+  if (looked) return `failed to remove the partially restored stream "${plan.stream}" (${failure})`;
+  const unclear = `a partially restored stream "${plan.stream}" may remain (${failure}). Check with ${shellCommand`relight stream info ${plan.stream}`}`;
   // Up to 2.14 a cluster takes up to three minutes to call a crashed server offline, and places streams on it until
   // then.
   const clustered = session.api.connection.info?.cluster !== undefined;
-  return clustered
-    ? `${unclear}. If a server of the cluster has just died, wait three minutes and run this again`
-    : unclear;
+  return clustered ? `${unclear}. If a server in the cluster has just crashed, wait three minutes and retry` : unclear;
 }
 
 /**
@@ -81,7 +80,7 @@ export function withMixedVersionsHint(error: unknown, { plan }: PreparedRestore,
   // The answer of a server before 2.15 to a v2 archive.
   const older = /invalid tar header/.test(error.message);
   const hint = older
-    ? `The stream was placed on a server older than ${api.serverVersion.text}: run the command again with ${Flag.server} and one of the older servers.`
-    : `If the servers of the cluster have different versions, run the command again with ${Flag.server} and one of the oldest.`;
+    ? `The stream was placed on a server older than ${api.serverVersion.text}. Rerun the command with ${Flag.server} set to one of the older servers.`
+    : `If the cluster runs mixed versions, rerun the command with ${Flag.server} set to a server with the oldest version.`;
   return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }

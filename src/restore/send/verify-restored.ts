@@ -111,17 +111,19 @@ function consumerOutcome(archived: ArchivedConsumer, deviation: Deviation | unde
   }
   if (deviation)
     return { name, outcome: deviation.code === "consumer-ahead" ? "ahead" : "behind", text: deviation.text };
-  if (!state) return { name, outcome: "no-state", text: `consumer "${name}" starts where its deliver policy says` };
-  if (setBackFrom === undefined) return { name, outcome: "exact", text: `consumer "${name}" is where it was` };
+  if (!state)
+    return { name, outcome: "no-state", text: `consumer "${name}" will start according to its deliver policy` };
+  if (setBackFrom === undefined)
+    return { name, outcome: "exact", text: `consumer "${name}" is at its backed-up position` };
   const end = `${state.delivered.stream_seq}, the end of the restored stream`;
-  return { name, outcome: "behind", text: `consumer "${name}" is set back from ${setBackFrom} to ${end}` };
+  return { name, outcome: "behind", text: `consumer "${name}" was moved back from sequence ${setBackFrom} to ${end}` };
 }
 
 /** The server deletes idle consumers: ephemeral ones soon, durable ones after their inactive_threshold. */
 function expiryText(archived: ArchivedConsumer): string | undefined {
   const { name, config } = archived;
-  if (!config.durable_name) return `ephemeral consumer "${name}" has expired again`;
+  if (!config.durable_name) return `ephemeral consumer "${name}" expired after the restore`;
   const limit = idleLimit(archived);
   if (limit === undefined || limit >= soonNs) return undefined;
-  return `consumer "${name}" has expired again: no client used it for ${limit / 1e9} s`;
+  return `consumer "${name}" expired after the restore (inactive for ${limit / 1e9} s)`;
 }

@@ -39,7 +39,7 @@ export async function wakeConsumers(
   }
   if (stuck.length === 0) return [];
   return [
-    `${consumerNames(stuck)} may not deliver waiting messages until a new one is published or another server leads: ` +
+    `${consumerNames(stuck)} may not deliver pending messages until a new message is published or the leader changes. To force a leader change: ` +
       shellCommand`nats consumer cluster step-down ${stream} CONSUMER`,
   ];
 }

@@ -40,16 +40,16 @@ export function whyClosed(jwt: string, now: number): Refusal | undefined {
   const refuse = (code: string, text: string, change: string): Refusal => ({
     code,
     text: `the account's JWT ${text}`,
-    hint: `Issue the JWT again ${change}, and push it.`,
+    hint: `Reissue the account JWT ${change}, and push it.`,
   });
-  if (!accountWith(jwt)) return refuse("account-jetstream", "gives it no JetStream", "with limits for JetStream");
+  if (!accountWith(jwt)) return refuse("account-jetstream", "does not enable JetStream", "with JetStream limits");
   if (!(nats?.limits as JwtLimits | undefined)?.conn)
-    return refuse("account-connections", "allows no connection", "with two or more");
+    return refuse("account-connections", "does not allow any connections", "with a connection limit of at least 2");
   if (nbf * 1_000 <= now) return undefined;
   return refuse(
     "account-start",
-    `is valid only from ${timeText(new Date(nbf * 1_000).toISOString())}`,
-    "without that time",
+    `is not valid until ${timeText(new Date(nbf * 1_000).toISOString())}`,
+    "without a start time",
   );
 }
 

@@ -69,7 +69,7 @@ export async function compareSite(
         let info = targetStreams(target).byName.get(one.stream.stream);
         const texts = info
           ? await differencesOf(run, session, target, one, info)
-          : ["it is missing, or does not answer"];
+          : ["the stream is missing or did not respond"];
         if (!info) run.incomplete.add(one.stream.key);
         differences.push(...texts.map((text) => ({ about, text })));
         const mayReach =
@@ -88,7 +88,7 @@ export async function compareSite(
     } catch (error) {
       run.options.signal?.throwIfAborted();
       unlessCancelled(error);
-      const text = `it could not be compared: ${asRelightError(error).message}`;
+      const text = `failed to compare the stream with its backup: ${asRelightError(error).message}`;
       differences.push(...[...open].map(({ stream }) => ({ about: stream.name, text })));
     }
   });
@@ -115,9 +115,9 @@ async function compareJwts(
   const jwts = await resolvers.newest(withJwt.map(({ target }) => target));
   return withJwt.flatMap(({ target, name: about }) => {
     const [lacking, there] = [resolvers.lacking(target), jwts.get(target)];
-    if (lacking.length > 0) return [{ about, text: `its JWT is missing on ${shortNameList(lacking)}` }];
+    if (lacking.length > 0) return [{ about, text: `the account JWT is missing on ${shortNameList(lacking)}` }];
     const isOld = there === undefined || isOlderJwt(there, run.jwts.get(target) ?? "");
-    return isOld ? [{ about, text: "the servers have an older JWT of it, or none" }] : [];
+    return isOld ? [{ about, text: "the account JWT on the servers is outdated or missing" }] : [];
   });
 }
 
@@ -128,7 +128,7 @@ async function differencesOf(
   { stream, isMerged, created }: Compared,
   info: StreamInfo,
 ): Promise<readonly string[]> {
-  if (holderOf(info).kind !== "open") return ["its restore has not ended"];
+  if (holderOf(info).kind !== "open") return ["the restore of this stream has not finished"];
   if (isMerged) {
     // A merge has read its stream back. A live bucket gets its values as new revisions, and may stay shorter.
     const lastSequence = bucketKind(info.config) ? 0 : (stream.backup?.lastSequence ?? 0);
@@ -158,8 +158,8 @@ async function differencesOf(
   const hasLostFirst = keepsAll && facts.messages > 0 && info.state.first_seq > facts.firstSequence;
   const isPurged = hasLostFirst && !limitsExplain(info, facts.firstTime, clockOf(run.options).now());
   if (isShort || isPurged) run.incomplete.add(stream.key);
-  if (isShort) return ["it does not have the last messages of its backup", ...differences];
-  const purged = `it lacks the messages of its backup before sequence ${info.state.first_seq}; ${Flag.ifExists} merge brings them back`;
+  if (isShort) return ["the stream is missing the last messages of its backup", ...differences];
+  const purged = `the stream is missing backed-up messages before sequence ${info.state.first_seq}. Pass ${Flag.ifExists} merge to restore them`;
   return isPurged ? [purged, ...differences] : differences;
 }
 
@@ -186,6 +186,7 @@ function unreached(info: StreamInfo): string[] {
   return linksOf(info)
     .filter(({ active = -1 }) => active < 0 && !info.config.sealed)
     .map(
-      ({ name, error }) => `it has not reached its origin ${name}${error?.description ? `: ${error.description}` : ""}`,
+      ({ name, error }) =>
+        `not yet connected to origin stream ${name}${error?.description ? `: ${error.description}` : ""}`,
     );
 }

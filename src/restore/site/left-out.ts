@@ -55,15 +55,20 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
   return [
     ...each([...lost].map(nameOf), {
       code: "lost",
-      text: "its old messages are left out, because the last backup was made after their loss",
-      hint: `Bring them back, and keep the newer ones, with: ${merge}`,
+      text: "older messages are not restored because they were lost before the latest backup",
+      hint: `Restore the lost messages and keep the newer messages: ${merge}`,
     }),
-    ...each(neverBackedUp.map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
+    ...each(neverBackedUp.map(nameOf), {
+      code: "no-backup",
+      text: "the stream existed on the original site but is not in any backup",
+    }),
     ...each(deleted.map(nameOf), {
       code: "gone",
-      text: "it is left out, because the last backup found it deleted",
-      hint: `To get its last backup, name it after the snapshot in this command. To get many, name an earlier time.${
-        deleted.some(isOfDeletedAccount) ? " A deleted account then comes back too, and its users can log in." : ""
+      text: "skipped because the stream was deleted before the latest backup",
+      hint: `To restore a deleted stream, specify its name after the snapshot argument. To restore many, specify an earlier time.${
+        deleted.some(isOfDeletedAccount)
+          ? " This also restores deleted accounts, whose users can then log in again."
+          : ""
       }`,
     }),
     ...superseded.map(({ entry, by }): Finding => {
@@ -72,12 +77,12 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
       return {
         code: "gone",
         about: nameOf(keyOf(entry)),
-        text: `it is left out, because it was deleted, and the newer stream ${by} has its subjects`,
-        hint: `To get its messages without subjects: ${beside}`,
+        text: `skipped because the stream was deleted and the newer stream ${by} uses its subjects`,
+        hint: `Restore the messages into a separate stream that listens on no subjects: ${beside}`,
       };
     }),
     ...planned.crowdedOut.map(({ name, refusals }): Finding => {
-      const text = `it is left out, because it was deleted, and has no place: ${refusals[0]?.text}`;
+      const text = `skipped because the stream was deleted and no longer fits on the site: ${refusals[0]?.text}`;
       return { code: "gone", about: name, text };
     }),
   ];

@@ -22,7 +22,7 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
   const ahead = results.flatMap(({ key, name, status }): Finding | [] => {
     const { ahead, backup } = streams.get(key) ?? {};
     if (!ahead || !backup || status !== "restored") return [];
-    const text = `its backup ends at sequence ${backup.lastSequence}, and ${ahead.copy} had copied up to ${ahead.seen}; only the copy has those messages, and new ones come after them`;
+    const text = `the backup ends at sequence ${backup.lastSequence}, but ${ahead.copy} had copied up to ${ahead.seen}. The messages in between exist only in ${ahead.copy}, and new messages are numbered after them`;
     return { code: "copy-ahead", about: name, text };
   });
   // The streams of an account that has failed need no line of their own.
@@ -41,15 +41,15 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
       results.filter(({ status }) => status === "skipped").map(({ name }) => name),
       {
         code: "not-restored",
-        text: "another stream has its name, and was left as it is",
-        hint: `Pass ${Flag.ifExists} merge to bring the backup's messages into it.`,
+        text: "skipped because a different stream with this name already exists",
+        hint: `Pass ${Flag.ifExists} merge to merge the backup into the existing stream.`,
       },
     ),
     ...(comparison?.waiting ?? []).map(
       (one): Finding => ({
         ...one,
         code: "copy-waits",
-        hint: "Check that the origin is there, and that imports and leaf connections lead to it.",
+        hint: "Check that the origin stream exists and is reachable through account imports and leaf node connections.",
       }),
     ),
     ...ahead,
@@ -57,7 +57,7 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
       plan.accounts.filter(({ id, target }) => id !== target).map(({ name }) => name),
       {
         code: "new-users",
-        text: "it is another account than in the backup, so applications need credentials for it",
+        text: "restored into a different account, so applications need credentials for the new account",
       },
     ),
     ...plan.warnings.flatMap(({ about, text }) => each(about, { code: "warning", text })),
@@ -71,8 +71,8 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
     ),
     ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
       if (id === undefined) return [];
-      const hint = `When you no longer need it: ${shellCommand`relight release ${id}`}`;
-      const text = `the held snapshot ${id} keeps its state from before the merge until ${timeText(safetyHoldEnd(id))}`;
+      const hint = `Release the snapshot when you no longer need it: ${shellCommand`relight release ${id}`}`;
+      const text = `saved the state before the merge as snapshot ${id} (held until ${timeText(safetyHoldEnd(id))})`;
       return { code: "held", about: name, text, hint };
     }),
   ]);

@@ -55,11 +55,11 @@ export function loweredLimits(before: readonly SiteServer[], now: readonly SiteS
       const [was, is] = [Math.min(...values), of(server)];
       if (values.length === 0 || is === undefined || is >= was) return [];
       if (isSpace && !(isRound(is) && isRound(was)) && is > was / 2) return [];
-      return `${name} is ${text(is)}, and was ${Number.isFinite(was) ? text(was) : "unlimited"} on the old site`;
+      return `${name} is ${text(is)}, but was ${Number.isFinite(was) ? text(was) : "unlimited"} on the original site`;
     });
     const hasTls = (one: SiteServer): boolean => settingsOf(one).tls_required === true;
     if (old.length > 0 && old.every(hasTls) && !hasTls(server))
-      texts.push("clients need no TLS, unlike on the old site");
+      texts.push("TLS is not required for clients, but was required on the original site");
     return texts.map((text) => ({ name: server.name, text }));
   });
   return [...Map.groupBy(found, ({ text }) => text)].map(([text, own]) => ({

@@ -34,7 +34,7 @@ export class AccountMap {
       const isKnown = site.accounts.some((one) => one.id === target) || (!site.listsAll && isAccountKey(to));
       if (!isKnown) throw unknown("the site", to, site.accounts);
       if ((this.#ids.get(id) ?? target) !== target)
-        throw new RelightError("USAGE", `${Flag.mapAccount} names ${from} twice`);
+        throw new RelightError("USAGE", `${Flag.mapAccount} specifies ${from} twice`);
       this.#ids.set(id, target);
     }
     if (pairs.some(([from]) => from === "*")) {
@@ -48,9 +48,13 @@ export class AccountMap {
     for (const [target, ids] of Map.groupBy(oldIds, (id) => this.targetOf(id))) {
       if (ids.length === 1) continue;
       const names = shortNameList(ids.map((id) => this.#names.old.nameOf(id)));
-      throw new RelightError("USAGE", `the streams of ${names} would all go into ${this.#names.site.nameOf(target)}`, {
-        hint: `Give each account its own with ${Flag.mapAccount}.`,
-      });
+      throw new RelightError(
+        "USAGE",
+        `the streams of ${names} would all be restored into account ${this.#names.site.nameOf(target)}`,
+        {
+          hint: `Map each account to a different target with ${Flag.mapAccount}.`,
+        },
+      );
     }
   }
 
@@ -68,13 +72,13 @@ export class AccountMap {
 
 function unknown(where: string, typed: string, accounts: Accounts): RelightError {
   const names = shortNameList(accounts.map(({ name }) => name).sort());
-  const push = where === "the site" ? " Push the new account to the servers first." : "";
-  return new RelightError("USAGE", `${Flag.mapAccount}: ${where} has no account ${typed}`, {
-    hint: `It has ${names}.${push}`,
+  const push = where === "the site" ? " If the account is new, push it to the servers first." : "";
+  return new RelightError("USAGE", `${Flag.mapAccount}: account ${typed} not found in ${where}`, {
+    hint: `Available accounts: ${names}.${push}`,
   });
 }
 
 const ambiguous = (name: string): RelightError =>
-  new RelightError("USAGE", `${Flag.mapAccount}: several accounts have the name ${name}`, {
-    hint: `Add a ${Flag.mapAccount} with the keys for each of them.`,
+  new RelightError("USAGE", `${Flag.mapAccount}: multiple accounts are named ${name}`, {
+    hint: `Pass ${Flag.mapAccount} once per account, using public keys instead of names.`,
   });

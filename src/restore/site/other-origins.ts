@@ -9,8 +9,8 @@ import type { SiteStream } from "./site-streams.ts";
  */
 export const afterOrigin = (origin: SiteStream): Refusal => ({
   code: "origin-exists",
-  text: `it would miss messages of its origin ${origin.name}, which is not the restored backup`,
-  hint: `Pass ${Flag.ifExists} merge to bring back both.`,
+  text: `the stream would miss messages, because its origin ${origin.name} already exists and does not match the backup`,
+  hint: `Pass ${Flag.ifExists} merge to restore both the stream and its origin.`,
 });
 
 /** Refuses the copies of origins that are refused because they exist, and warns if those are skipped. Pure. */
@@ -28,7 +28,7 @@ export function withOtherOrigins(
       const { planned, demand } = byKey.get(copy.key) ?? {};
       if (planned?.action !== "create") continue;
       if (action === "skip") {
-        const warning = `it may miss the first messages of its origin ${origin.name}, which is not the restored backup`;
+        const warning = `the stream may miss the first messages of its origin ${origin.name}, which already exists and does not match the backup`;
         byKey.set(copy.key, { planned: { ...planned, warnings: [...planned.warnings, warning] }, demand });
       } else byKey.set(copy.key, { planned: { ...planned, action: "refuse", refusals: [afterOrigin(origin)] } });
     }

@@ -40,7 +40,7 @@ export function planAccounts(one: AccountsCase): PlannedAccount[] {
     const hasNamesake = target === id && (byName.get(account.name) ?? []).some((other) => !old.has(other.id));
     const mapping = hasNamesake ? `${Flag.mapAccount} '*=*'` : `${Flag.mapAccount} OLD=NEW`;
     const decided = decide(one, { ...account, name, target, isListed: listed.has(target), mapping });
-    const twice = `the site has another account of this name; for the streams to go into that one, pass ${mapping}`;
+    const twice = `the site already has a different account with this name. To restore into the existing account, pass ${mapping}`;
     return { id, target, name, ...decided, warnings: hasNamesake && decided.action === "push" ? [twice] : [] };
   });
 }
@@ -72,23 +72,23 @@ function decide(
   if (jwt === null) {
     return refuse(
       "no-account",
-      "the servers lack this account, and the backup has no JWT of it",
-      `Add it to the servers, or pass ${mapping} with an account that they have.`,
+      "the account does not exist on the servers, and the backup does not contain its JWT",
+      `Create the account on the servers, or pass ${mapping} to restore into an existing account.`,
     );
   }
   if (site.operators.length === 0) {
     return refuse(
       "no-operator",
-      "the servers have no operator, so they take no JWT",
-      `Put the operator into their configuration, or pass ${mapping}.`,
+      "the servers are not in operator mode, so they do not accept account JWTs",
+      `Add the operator to the server configuration, or pass ${mapping}.`,
     );
   }
   // A resolver stores any JWT. The server checks its issuer only when a user connects.
   if (!isSignedByOperator(jwt, site.operators)) {
     return refuse(
       "other-operator",
-      "its JWT is signed by a key that the servers' operator does not have",
-      `Start the servers with the old operator's JWT. Or create the accounts again under their old names, push them, and pass ${Flag.mapAccount} '*=*'.`,
+      "the account JWT is signed by a key that does not belong to the servers' operator",
+      `Start the servers with the original operator JWT. Alternatively, recreate the accounts with their original names, push them, and pass ${Flag.mapAccount} '*=*'.`,
     );
   }
   if (!site.listsAll) return { action: "keep" };
@@ -102,7 +102,7 @@ function expiry(jwt: string, now: number): Refusal | undefined {
   if (!exp || exp * 1_000 > now) return undefined;
   return {
     code: "jwt-expired",
-    text: `its JWT expired at ${timeText(new Date(exp * 1_000).toISOString())}, so no user can connect`,
-    hint: "Issue it again with the operator's key, push it, and run this command again.",
+    text: `the account JWT expired at ${timeText(new Date(exp * 1_000).toISOString())}, so no user can connect`,
+    hint: "Reissue the account JWT with the operator key, push it, and rerun this command.",
   };
 }

@@ -114,8 +114,8 @@ const freeIn = ({ most, used, reserved }: Space): number => Math.max(0, most - M
 
 const noServer = (domain: string | null): Refusal => ({
   code: "site-domain",
-  text: `no server has JetStream ${domain === null ? "without a domain" : `in the domain ${domain}`}`,
-  hint: "Start those servers, with the domain that they had. A leaf node needs a connection for the system account.",
+  text: `no server has JetStream ${domain === null ? "enabled without a domain" : `enabled in domain ${domain}`}`,
+  hint: "Start the servers with their original JetStream domain. Leaf nodes also require a system account connection.",
 });
 
 /** Source: nats-server server/jetstream_cluster.go (`selectPeerGroup`). */
@@ -130,17 +130,17 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
   if (inCluster.length === 0) {
     return {
       code: "site-cluster",
-      text: `no server is in the cluster ${cluster}`,
-      hint: `Give the cluster that name, or pass ${Flag.cluster} or ${Flag.dropPlacement}.`,
+      text: `no servers found in cluster ${cluster}`,
+      hint: `Rename the cluster to ${cluster}, or pass ${Flag.cluster} or ${Flag.dropPlacement}.`,
     };
   }
   if (!choose(inCluster)) {
-    const text = `${countText(replicas, "replica")} need as many servers in one cluster${hosts[0]?.uniqueTag ? ", each with its own unique_tag" : ""}`;
+    const text = `the stream requires ${countText(replicas, "server")} in one cluster${hosts[0]?.uniqueTag ? ", each with a different unique_tag value" : ""}`;
     return { code: "site-servers", text, hint: `Start more servers, or pass ${Flag.replicas} with a smaller number.` };
   }
   const tagged = inCluster.filter((host) => tags.every((tag) => hasTag(host, tag)));
   if (!choose(tagged)) {
-    const text = `it needs ${countText(replicas, "server")} with ${nameList(tags.map((tag) => `the tag ${tag}`))}, and the site has ${tagged.length}`;
+    const text = `the stream requires ${countText(replicas, "server")} with ${nameList(tags.map((tag) => `the tag ${tag}`))}, but the site has ${tagged.length}`;
     return {
       code: "site-tags",
       text,
@@ -151,8 +151,9 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     used + demand.bytes <= most && reserved + reserveOf(demand) <= most;
   const chosen = choose(tagged.filter(holds).sort((a, b) => freeIn(b[kind]) - freeIn(a[kind])));
   if (!chosen) {
-    const [where, setting] = kind === "file" ? ["on disk", "max_file_store"] : ["in memory", "max_memory_store"];
-    const text = `the servers have no room left ${where} for its ${formatBytes(sizeOf(demand))}`;
+    const [where, setting] =
+      kind === "file" ? ["file storage", "max_file_store"] : ["memory storage", "max_memory_store"];
+    const text = `not enough ${where} on the servers (${formatBytes(sizeOf(demand))} required)`;
     return { code: "site-space", text, hint: `Raise ${setting}, or start more servers.` };
   }
   for (const { [kind]: space } of chosen) {

@@ -100,7 +100,8 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
 /** Other streams have taken its subjects or its room, or its servers are gone. */
 const isLackOfPlace = ({ code }: Refusal): boolean => /^(site-|account-|subjects$)/.test(code);
 
-const unseenAccount = "the servers have no full resolver, so its JWT is not pushed; check that they know it";
+const unseenAccount =
+  "the servers have no full resolver, so the account JWT is not pushed. Check that the account exists on the servers";
 
 /** Also notes the JWT that each account will have. `withStreams`: the accounts that need a user. */
 async function accountsOf(
@@ -174,8 +175,8 @@ function withRoom(run: SiteRun, all: readonly PlannedWithDemand[]): { room: Doma
 
 const noResolver: Refusal = {
   code: "no-resolver",
-  text: "the servers refuse its user, and they have no full resolver that could take its JWT",
-  hint: "Give them a resolver of type full, or put the JWT into resolver_preload. Then run this command again.",
+  text: "the servers rejected the account's user, and the account JWT cannot be pushed without a full resolver",
+  hint: "Configure a resolver of type full, or add the account JWT to resolver_preload. Then rerun this command.",
 };
 
 function withResolverHint({ planned, demand }: PlannedWithDemand): PlannedWithDemand {

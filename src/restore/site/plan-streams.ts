@@ -47,7 +47,7 @@ export const refusalOf = (error: unknown): Refusal => {
 };
 
 const startsText =
-  "its sources get an opt_start_seq, because in memory it would copy everything again; remove that once they have copied a new message";
+  "opt_start_seq is set on the sources to keep this memory stream from re-copying all messages. Remove the setting once each source has delivered a new message";
 
 /** Plans them as the engine will, from the limits in the JWT where the site lacks the account. Throws CANCELLED. */
 export async function planStreams(
@@ -146,7 +146,9 @@ async function planStream(
   const backup = await source.describe(run.options.signal);
   const bytes = backup.facts.bytes ?? backup.facts.decodedBytes;
   const fate = (name: string): string => (name === one.stream ? "completed or restored again" : "deleted first");
-  const changes = leftovers.map((name) => `"${name}", which an interrupted restore has left, is ${fate(name)}`);
+  const changes = leftovers.map(
+    (name) => `"${name}" is left over from an interrupted restore and will be ${fate(name)}`,
+  );
   const resolved = resolveInSite(run, one, backup, target);
   const planned = {
     ...unplanned(one),

@@ -98,12 +98,12 @@ export class Resolvers {
     const answers = (await gather(this.#link, "$SYS.REQ.CLAIMS.UPDATE", wait, best)).map(answerIn<Answer<unknown>>);
     const refused = answers.find(({ error }) => error);
     if (refused) {
-      const text = `server ${refused.server?.name} refuses its JWT: ${refused.error?.description}`;
+      const text = `server ${refused.server?.name} rejected the account JWT: ${refused.error?.description}`;
       throw new RelightError("RESTORE_FAILED", text, {
-        hint: "Issue it again with the operator's key, push it, and run this command again.",
+        hint: "Reissue the account JWT with the operator key, push it, and rerun this command.",
       });
     }
-    if (answers.length === 0) throw new RelightError("TIMEOUT", "no server has confirmed its JWT");
+    if (answers.length === 0) throw new RelightError("TIMEOUT", "no server confirmed the account JWT update");
     return best === jwt;
   }
 
@@ -116,8 +116,7 @@ export class Resolvers {
     }
     const jwt = await readJwt(this.#link, id, [], holders);
     // Without an answer, a newer one could be overwritten.
-    if (jwt === undefined)
-      throw new RelightError("TIMEOUT", `a server lists the account ${id}, but none gives its JWT`);
+    if (jwt === undefined) throw new RelightError("TIMEOUT", `account ${id} is listed, but no server returned its JWT`);
     return jwt;
   }
 }

@@ -122,7 +122,7 @@ export async function restoreAllAccounts(
     agree: async (plan) => {
       if ((await request.options.agree?.(plan)) === false) return false;
       if (run.record && !(await run.record.begin()))
-        warn("the repository cannot be written, so another host does not know that this run began");
+        warn("cannot write to the repository, so other hosts will not know that this restore has started");
       began = clock.monotonic();
       return true;
     },
@@ -185,5 +185,5 @@ async function backupOf(
 function errorsAtEnd(restored: RestoredSite, { options }: AllAccountsRequest): readonly RelightError[] {
   if (isComplete(restored, options.choices.whatFits ?? false)) return [];
   const code = restored.isCarriedOut && !restored.comparison ? "CANCELLED" : "RESTORE_REFUSED";
-  return [...siteErrors(restored), new RelightError(code, "the site is not complete")];
+  return [...siteErrors(restored), new RelightError(code, "the site was not fully restored")];
 }

@@ -54,7 +54,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
     };
   }
   if (isChanging(plan) && options.agree && !(await options.agree(plan)))
-    throw new RelightError("CANCELLED", "nothing was changed");
+    throw new RelightError("CANCELLED", "cancelled, nothing was changed");
   const { pushed, failures } = await pushAccounts(run, plan);
   const tally = new Tally(plan, options);
   for (const { key, account, action, refusals } of plan.streams) {

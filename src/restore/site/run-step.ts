@@ -167,8 +167,8 @@ function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { 
   const origin = one.origins.find((link) => outcomeOf(link.origin)?.status === "failed")?.origin;
   if (!origin || !(targetStreams(target).byName.has(one.stream) || run.isMerging(one) || run.takenAway.has(one)))
     return;
-  throw new RelightError("RESTORE_REFUSED", `it can be merged only after its origin ${origin.name}`, {
-    hint: "Fix what stops the origin, and run this command again. No message is lost.",
+  throw new RelightError("RESTORE_REFUSED", `cannot merge this stream until its origin ${origin.name} is restored`, {
+    hint: "Fix the error for the origin stream, then rerun this command. No messages were lost.",
   });
 }
 

@@ -85,8 +85,8 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   const isLostAndEmpty = (id: string): boolean => isLatest && !withStreams.has(id) && !!jwts.get(id)?.vanishedAt;
   for (const { id, vanishedAt } of known.values()) if (!vanishedAt && (isWhole || isLostAndEmpty(id))) ids.add(id);
   if (ids.size === 0) {
-    throw new RelightError("NO_STREAMS", "the site had no accounts and no streams at that time", {
-      hint: hintWith`Name an earlier snapshot or time. See them with: ${suggested`relight snapshots`}`,
+    throw new RelightError("NO_STREAMS", "the site had no accounts or streams at the specified time", {
+      hint: hintWith`Specify an earlier snapshot or time. To list snapshots: ${suggested`relight snapshots`}`,
     });
   }
   const chosen = new Set(meant.map(({ entry }) => keyOf(entry)));

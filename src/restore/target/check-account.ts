@@ -43,9 +43,9 @@ export async function requireTargetAccount(repository: Repository, check: Accoun
   };
   if (mayCrossAccounts(check, facts)) return;
   const [from, to] = [accountText(source), accountText(connected)];
-  throw new RelightError("ACCOUNT_MISMATCH", `the backup is from ${from}, but the connection leads to ${to}`, {
+  throw new RelightError("ACCOUNT_MISMATCH", `the backup is from ${from}, but you are connected to ${to}`, {
     context: { source, connected },
-    hint: `Nothing was changed. Pass the ${Flag.context} of ${from}. To restore into ${to} on purpose, pass its ${Flag.context} or ${Flag.creds}.`,
+    hint: `Nothing was changed. Pass ${Flag.context} for ${from}. To restore into ${to} instead, explicitly pass its ${Flag.context} or ${Flag.creds}.`,
   });
 }
 

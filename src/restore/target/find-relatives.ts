@@ -88,7 +88,7 @@ async function findInRepository(
   const warnings = new Map(found.warnings);
   for (const { copy, source } of toRestored.filter(({ origins }) => origins.length > 1)) {
     const name = `${accountNames.nameOf(copy.account)}/${copy.stream}`;
-    const warning = uncheckedCopyText(name, "only the system account can tell from which account");
+    const warning = uncheckedCopyText(name, "system account credentials are required to identify the origin account");
     warnings.set(source.name, [...(warnings.get(source.name) ?? []), warning]);
   }
   const origins = resolved.filter(({ copy }) => isRestored(copy)).flatMap((link) => originOf(link, sessions) ?? []);

@@ -50,4 +50,4 @@ export async function readExternalCopies(
 }
 
 export const uncheckedCopyText = (copy: string, reason: string): string =>
-  `cannot check ${copy}, which copies a stream of this name: ${reason}. It may skip or duplicate messages`;
+  `cannot check ${copy}, which copies from a stream with this name: ${reason}. It may skip or duplicate messages`;

@@ -77,7 +77,7 @@ function clusterWarnings(
     return isHomeAvailable ? [] : [`cluster ${home} did not respond, so the stream is restored in ${defaultCluster}`];
   const keep = shellCommand`${Flag.cluster} ${home}`;
   return isHomeAvailable
-    ? [`its placement tags may put it outside cluster ${home}; to keep it there, pass ${keep}`]
+    ? [`placement tags may move the stream out of cluster ${home}. To prevent this, pass ${keep}`]
     : [];
 }
 
