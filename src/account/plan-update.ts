@@ -7,6 +7,7 @@ import { limitRefusals } from "../restore/plan/account-limits.ts";
 import { configRefusals, sourceRefusals } from "../restore/plan/config-refusals.ts";
 import { planConfig } from "../restore/plan/plan-config.ts";
 import type { Refusal, RestoreTarget } from "../restore/plan/restore-plan.ts";
+import { countText } from "../text/text.ts";
 import { consumerConflicts } from "./consumer-conflicts.ts";
 import { fixedStreamFields } from "./fixed-settings.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";

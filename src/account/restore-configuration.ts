@@ -22,6 +22,7 @@ import type { RestoreTarget } from "../restore/plan/restore-plan.ts";
 import { restoreWithoutWaiting } from "../restore/restore-streams.ts";
 import { startNote, startWithin } from "../restore/send/publish/start-within.ts";
 import { directorySources } from "../source/directory-source.ts";
+import { countText } from "../text/text.ts";
 import { consumerToSend } from "./plan-consumer-updates.ts";
 
 export interface ConfigurationRestoreOptions extends Omit<RunOptions, "onResult" | "agree"> {

@@ -15,7 +15,7 @@ import { dryRunOption } from "../options/shared-options.ts";
 import { lossSummaryJson, printLossSummary } from "../output/loss-summary.ts";
 import { printMessage, printSummary } from "../output/print-text.ts";
 import { restoreEvents } from "../output/restore-events.ts";
-import { printRestoreWarnings } from "../output/restore-report.ts";
+import { RestoreSummary } from "../output/restore-summary.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { withSession } from "../run-command.ts";
 
@@ -46,15 +46,16 @@ export function registerStreamRestore(parent: Command): void {
         "\nExit codes: 0 restored and verified, 1 failed or rejected, 3 some streams failed, 13 archive\n" +
         "damaged, 14 server unreachable, 130 cancelled.\n",
     );
-  addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) =>
-    performCommand<readonly StreamRestoreResult[], AccountEvent>(command, {
+  addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) => {
+    const summary = new RestoreSummary();
+    return performCommand<readonly StreamRestoreResult[], AccountEvent>(command, {
       printsMoments: true,
       call: (context) => restore(context, path, flags),
       exitCode: (results) => exitCodeOfRestore(results),
       renderer: {
-        ...restoreEvents(timesPrinter()),
+        ...restoreEvents(timesPrinter(), summary),
         text: (results) => {
-          printRestoreWarnings(results);
+          summary.finish(results);
           printLossSummary(lossReportOf(results));
         },
         json: (results, exitCode) =>
@@ -63,8 +64,8 @@ export function registerStreamRestore(parent: Command): void {
             ...lossSummaryJson(lossReportOf(results)),
           }),
       },
-    }),
-  );
+    });
+  });
 }
 
 function restore(context: CommandContext<AccountEvent>, path: string, flags: Flags): Promise<StreamRestoreResult[]> {

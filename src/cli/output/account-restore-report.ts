@@ -12,7 +12,8 @@ import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printJson, printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { type PrintTimes, restoreEvents } from "./restore-events.ts";
-import { printConfigured, printRestoreWarnings } from "./restore-report.ts";
+import { printConfigured } from "./restore-report.ts";
+import { RestoreSummary } from "./restore-summary.ts";
 
 function tally({ unreadable, configured, results }: RestoredAccountBackup): { errors: RelightError[]; total: number } {
   const all = [...unreadable, ...configured, ...results];
@@ -27,7 +28,8 @@ export function exitCodeOfAccountBackup(restored: RestoredAccountBackup): ExitCo
 
 /** Renders `relight account restore`. */
 export function accountBackupRenderer(printTimes: PrintTimes): Renderer<RestoredAccountBackup, AccountBackupEvent> {
-  const { eventText, eventJson } = restoreEvents(printTimes);
+  const summary = new RestoreSummary();
+  const { eventText, eventJson } = restoreEvents(printTimes, summary);
   return {
     eventText: (event, screen) => {
       if (event.kind === "note") printMessage(`${event.text}\n`);
@@ -46,9 +48,11 @@ export function accountBackupRenderer(printTimes: PrintTimes): Renderer<Restored
     text: (restored) => {
       if (restored.layout === "configuration") return printLossSummary(restored.lossReport);
       const { errors, total } = tally(restored);
-      const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
-      printRestoreWarnings(restored.results);
-      printText(`${countText(total - errors.length, "stream")} of ${total} done${failed}\n`);
+      summary.finish(restored.results);
+      const isTotalShown = summary.hasTotals && total === restored.results.length;
+      const failed = errors.length > 0 ? `, ${errors.length} failed` : "";
+      if (!isTotalShown)
+        printText(`Total: ${total - errors.length} of ${countText(total, "stream")} succeeded${failed}\n`);
       printLossSummary(restored.lossReport);
     },
     json: ({ results, configured, unreadable, lossReport }, exitCode) =>

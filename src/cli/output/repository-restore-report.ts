@@ -17,7 +17,7 @@ import { printManyPlans, printManyResults } from "./many-merges.ts";
 import { printJson, printMessage, printNotice, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { isNotice, type PrintTimes, printRunNotice, restoreEvents, showJobProgress } from "./restore-events.ts";
-import { printRestoreWarnings } from "./restore-report.ts";
+import { RestoreSummary } from "./restore-summary.ts";
 import { routeJson } from "./site-notices.ts";
 import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
 
@@ -34,7 +34,8 @@ export function accountRenderer(
   dryRun: boolean,
   isIncident: boolean,
 ): Renderer<RestoredAccount, AccountEvent> {
-  const events = restoreEvents(printTimes);
+  const summary = new RestoreSummary();
+  const events = restoreEvents(printTimes, summary);
   let isMany = false;
   return {
     ...events,
@@ -52,7 +53,7 @@ export function accountRenderer(
         printManyPlans(restored.results.flatMap((one) => ("error" in one ? [] : (one.plan ?? []))));
         printText("Nothing was changed.\n");
       } else if (isMany) printManyResults(restored.results);
-      printRestoreWarnings(restored.results);
+      summary.finish(restored.results);
       printEnd(restored, dryRun);
     },
     json: (restored, exitCode) => {

@@ -14,17 +14,22 @@ import { jsonEvents } from "./json-events.ts";
 import { printExpired, printGone } from "./left-out.ts";
 import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
 import type { Renderer, Screen } from "./renderer.ts";
-import { printRestoreResult } from "./restore-report.ts";
+import { RestoreSummary } from "./restore-summary.ts";
 
 /** Says how the times of the command line were understood. `by`: who has settled them. */
 export type PrintTimes = (times: Times, by?: "another shard") => void;
 
-/** Renders the events of a restore into one account. */
+/** Renders the events of a restore into one account. The caller finishes `summary`, unless it restores one stream. */
 export function restoreEvents(
   printTimes: PrintTimes = () => {},
+  summary = new RestoreSummary(),
 ): Required<Pick<Renderer<unknown, AccountEvent>, "eventText" | "eventJson">> {
   const printStreamJson = jsonEvents(["checking", "sending"]);
   let isJob = false;
+  let isOfMany = false;
+  let isMerge = false;
+  // A failure may not name the safety backup, so its announcement is printed late instead of never.
+  const unshownSafetyBackups = new Map<string, StreamRestoreEvent>();
   let progress: JobProgress | undefined;
   // A single stream that fails its checks prints nothing on stdout. So its target waits for its plan, or follows its error.
   let targetLines: string[] = [];
@@ -46,30 +51,36 @@ export function restoreEvents(
       switch (event.kind) {
         case "starting":
           [isJob, progress] = [event.isJob, undefined];
+          isOfMany ||= event.streams > 1;
           break;
         case "progress":
           progress = event.progress;
           break;
         case "stream":
           if (event.event.kind !== "checking" && event.event.kind !== "planned") printTargets();
-          if (!isJob || toldInJobs.includes(event.event.kind)) printStreamEvent(event.event, screen);
+          if (!isJob || isShownInJob(event.event, isMerge)) printStreamEvent(event.event, screen);
+          else if (isSafetyBackup(event.event)) unshownSafetyBackups.set(event.event.stream, event.event);
           break;
         case "targets":
           targetLines = addressLines(event.targets);
           if (event.targets.length > 1) printTargets();
           return;
         case "asking":
+          isMerge = true;
           printTargets();
           for (const plan of event.plans) {
             if (plan.merge) printText(mergePlanText(plan, plan.merge));
             if (plan.keys) printText(keysPlanText(plan, plan.keys));
           }
           return;
-        case "result":
+        case "result": {
+          const safetyBackup = unshownSafetyBackups.get(event.result.stream);
           if (!("error" in event.result)) printTargets();
-          printRestoreResult(event.result);
+          else if (safetyBackup) printStreamEvent(safetyBackup, screen);
+          summary.printResult(event.result, { isOfMany });
           printTargets(printMessage);
           break;
+        }
         case "given-up": {
           const { message, hint } = event.error;
           printMessage(`relight: failed to restore stream "${event.result.stream}": ${message}\n   hint: ${hint}\n`);
@@ -84,13 +95,15 @@ export function restoreEvents(
   };
 }
 
-const toldInJobs: readonly StreamRestoreEvent["kind"][] = [
-  "notice",
-  "safety-backup",
-  "safety-snapshot",
-  "put-back",
-  "putting-back",
-];
+const isSafetyBackup = (event: StreamRestoreEvent) =>
+  event.kind === "safety-backup" || event.kind === "safety-snapshot";
+
+/** The result of a replacement names its safety backup, so only a merge or a fallback to a snapshot announces one. */
+function isShownInJob(event: StreamRestoreEvent, isMerge: boolean): boolean {
+  if (event.kind === "safety-backup") return isMerge;
+  if (event.kind === "safety-snapshot") return isMerge || event.because !== undefined;
+  return event.kind === "notice" || event.kind === "put-back" || event.kind === "putting-back";
+}
 
 type Notice = RunEvent | Extract<ProgressEvent, { kind: "unrecorded" }>;
 

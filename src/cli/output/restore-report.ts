@@ -12,12 +12,12 @@ import { tailLines } from "../../restore/plan/plan-tail.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
-import { countText, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
+import { countText, groupDigits, timeText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";
 import { suggest, suggestFor } from "./suggest.ts";
 
-/** Prints one stream's result: data to stdout, errors to stderr. Its warnings follow in {@link printRestoreWarnings}. */
+/** Prints one stream's result: data to stdout, errors to stderr. Its warnings follow in `RestoreSummary`. */
 export function printRestoreResult(result: StreamRestoreResult): void {
   const { merge, keys } = result.plan ?? {};
   if (keys && result.plan && result.status !== "refused") {
@@ -37,10 +37,7 @@ export function printRestoreResult(result: StreamRestoreResult): void {
   switch (result.status) {
     case "restored": {
       const { done, plan } = result;
-      const { messages } = done.info.state;
-      printText(
-        `Restored stream "${result.stream}" in ${formatSeconds(done.seconds)}: ${countText(messages, "message")}\n`,
-      );
+      printText(`${restoredHeadline(result.stream, done)}\n`);
       for (const line of tailLines(plan.tail, true)) printText(`  ${line}\n`);
       printList("Differences from the backup:", plan.changes);
       printList("Notes:", done.outcome.notes);
@@ -80,19 +77,6 @@ export function printRestoreResult(result: StreamRestoreResult): void {
   }
 }
 
-/** Ends a restore with the warnings of all its streams, so that none has scrolled away. */
-export function printRestoreWarnings(results: readonly StreamRestoreResult[]): void {
-  const warnings = results.flatMap(({ status, stream, plan }) =>
-    // A merge shows its warnings before it asks.
-    status === "restored" && !plan.merge && !plan.keys ? plan.warnings.map((text) => ({ stream, text })) : [],
-  );
-  const lines = Array.from(
-    Map.groupBy(warnings, ({ text }) => text),
-    ([text, same]) => (results.length > 1 ? `${shortCommaList(same.map(({ stream }) => stream))}: ${text}` : text),
-  );
-  printList("Warnings:", lines);
-}
-
 function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestore): void {
   const command = safetySnapshot
     ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace`
@@ -117,14 +101,22 @@ function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: K
   if ("error" in result) reportError(result.error);
 }
 
-function renderPlan(plan: RestorePlan, isVerified: boolean): string {
-  const { stream, action, expected, changes, warnings, tail, redeliveries } = plan;
+export const restoredHeadline = (stream: string, { seconds, info }: ExecutedRestore): string =>
+  `Restored stream "${stream}" in ${formatSeconds(seconds)}: ${countText(info.state.messages, "message")}`;
+
+export function planHeadline({ stream, action, expected }: RestorePlan): string {
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
-  const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} will be retained)` : "";
+  const verb = action === "replace" ? "replaced after a safety backup" : "created";
+  const retained = atLeast < messages ? ` (at least ${groupDigits(atLeast)} retained)` : "";
+  const sequences = messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : "";
+  const contents = `${countText(messages, "message")}${retained}${sequences}`;
+  return `Stream "${stream}" will be ${verb}: ${contents}, ${countText(consumers.length, "consumer")}`;
+}
+
+function renderPlan(plan: RestorePlan, isVerified: boolean): string {
+  const { changes, warnings, tail, redeliveries } = plan;
   const lines = [
-    `Stream "${stream}" will ${action === "replace" ? "be replaced after a safety backup" : "be created"}: ` +
-      `${countText(messages, "message")}${fewer}${messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : ""}, ` +
-      countText(consumers.length, "consumer"),
+    planHeadline(plan),
     ...tailLines(tail).map((line) => `  ${line}`),
     ...redeliveryLines(redeliveries).map((line) => `  ${line}`),
     ...changes.map((change) => `  change: ${change}`),

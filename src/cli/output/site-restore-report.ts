@@ -1,7 +1,8 @@
 import { Flag } from "../../hints/flag.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
-import { redeliveryLines } from "../../restore/plan/plan-redeliveries.ts";
+import { redeliveryRemarks } from "../../restore/plan/plan-redeliveries.ts";
 import { secondsText, type TailPlan, wholeText } from "../../restore/plan/plan-tail.ts";
+import { codedRemarks, type Remark, resolveRemarks } from "../../restore/plan/remarks.ts";
 import { addressLines, type StreamAddress } from "../../restore/plan/stream-address.ts";
 import type { RestoredSite } from "../../restore/site/restored-site.ts";
 import {
@@ -14,13 +15,14 @@ import {
 } from "../../restore/site/site-plan.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
+import { groupRemarks, type RemarkGroup, remarksText, type StreamRemark } from "./restore-remarks.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
 type Finding = Omit<Remainder, "code">;
 
-/** A text names so many findings of one kind, and so many accounts. The JSON has all. */
-const shown = { findings: 12, accounts: 20 };
+/** A text names so many findings of one kind, accounts, and streams for one warning. The JSON has all. */
+const shown = { findings: 12, accounts: 20, streams: 100 };
 
 /** The plan for a person: first whether it fits, then what happens. `isWhole`: a dry run, which lists every account. */
 export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhole: boolean): string {
@@ -33,6 +35,11 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     joined(all.map(({ name, text, hint }) => ({ about: [name], text, hint })));
   const sentences = (pick: (one: PlannedStream) => readonly string[]): Finding[] =>
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
+  const groupsOf = (pick: (stream: PlannedStream) => readonly Remark[]): RemarkGroup[] =>
+    groupsIn(
+      plan,
+      plan.streams.flatMap((stream) => pick(stream).map((remark) => ({ stream: stream.name, remark }))),
+    );
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
   return [
     `The target site ${!plan.fits ? "cannot host all streams" : refusals.length > 0 ? "can host all streams except those rejected below" : "can host all streams"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
@@ -50,9 +57,18 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
       findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))]),
     ),
     listText("Not included in this restore:", leftOut),
-    listText("Redeliveries:", joined(sentences(({ redeliveries }) => redeliveryLines(redeliveries)))),
-    listText("Changes:", joined(sentences(({ changes }) => changes))),
-    listText("Warnings:", joined([...plan.warnings, ...warnings, ...sentences(({ warnings }) => warnings)])),
+    groupsText(
+      "Redeliveries:",
+      groupsOf(({ redeliveries }) => redeliveryRemarks(redeliveries)),
+    ),
+    groupsText(
+      "Changes:",
+      groupsOf(({ changes }) => changes),
+    ),
+    groupsText("Warnings:", [
+      ...joined([...plan.warnings, ...warnings]).map(({ about, text }) => ({ text, scope: shortCommaList(about) })),
+      ...groupsOf((stream) => resolveRemarks(stream.warnings, codedRemarks(stream))),
+    ]),
   ]
     .filter((part) => part !== "")
     .join("\n");
@@ -193,13 +209,49 @@ export function restoredSiteText(
         `Mirrors and sourcing streams connected to their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`,
       );
   }
-  const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
+  const steps = remainders.filter(({ code }) => code !== "warning");
+  const kinds = [...Map.groupBy(steps, ({ code }) => code).values()];
   const mustPush = toPushAgain.length > 0;
   const nothing = `No further action is required${mustPush ? " for the streams" : ""}.\n`;
   const isDone = (restored.lossReport?.onlyInBackup.length ?? 0) === 0 && !restored.expired?.length;
-  const left = remainders.length === 0 ? (isDone ? nothing : "") : `\nNext steps:\n${kinds.map(itemsText).join("")}`;
-  return `${lines.join("\n")}\n${left}${mustPush ? pushAgainText : ""}`;
+  const parts = [
+    `${lines.join("\n")}\n`,
+    remainders.length === 0 && isDone ? nothing : "",
+    steps.length > 0 ? `\nNext steps:\n${kinds.map(itemsText).join("")}` : "",
+    laterWarningsText(restored),
+    mustPush ? pushAgainText : "",
+  ];
+  return parts.join("");
 }
+
+/** The warnings that the plan has not shown already. */
+function laterWarningsText({ plan, results, remainders }: RestoredSite): string {
+  const warnings = remainders
+    .filter(({ code }) => code === "warning")
+    .flatMap(({ about, text }) => about.map((name) => ({ name, text })));
+  if (warnings.length === 0) return "";
+  const planned = new Set([
+    ...plan.warnings.flatMap(({ about, text }) => about.map((name) => `${name} ${text}`)),
+    ...[...plan.accounts, ...plan.streams].flatMap(({ name, warnings }) => warnings.map((text) => `${name} ${text}`)),
+  ]);
+  const resultsByName = new Map(results.map((result) => [result.name, result]));
+  const later = warnings
+    .filter(({ name, text }) => !planned.has(`${name} ${text}`))
+    .flatMap(({ name, text }) =>
+      resolveRemarks([text], codedRemarks(resultsByName.get(name))).map((remark) => ({ stream: name, remark })),
+    );
+  const reminder = later.length < warnings.length ? "Review the warnings in the plan above.\n" : "";
+  return `\n${groupsText("Warnings:", groupsIn(plan, later))}${reminder}`;
+}
+
+const groupsIn = (plan: SitePlan, remarks: readonly StreamRemark[]): RemarkGroup[] =>
+  groupRemarks(remarks, { total: plan.streams.length, maxNamed: shown.streams });
+
+const groupsText = (title: string, groups: readonly RemarkGroup[]): string =>
+  remarksText(title, groups.slice(0, shown.findings)) + omittedText(groups.length - shown.findings);
+
+const omittedText = (count: number): string =>
+  count > 0 ? `  and ${groupDigits(count)} more (pass ${Flag.json} to list all)\n` : "";
 
 const pushAgainText = `
 Account JWTs were restored from the backup, so users revoked later can log in.
@@ -220,6 +272,5 @@ function itemsText(findings: readonly Finding[]): string {
     const isTold = hint === undefined || (at + 1 < shown.findings && findings[at + 1]?.hint === hint);
     return `  ${shortCommaList(about)}: ${text}\n${isTold ? "" : `    hint: ${suggest(hint)}\n`}`;
   });
-  const more = findings.length - shown.findings;
-  return items.join("") + (more > 0 ? `  and ${groupDigits(more)} more (pass ${Flag.json} to list all)\n` : "");
+  return items.join("") + omittedText(findings.length - shown.findings);
 }

@@ -11,6 +11,7 @@ import { mqttGap } from "./mqtt-gap.ts";
 import { copyText, keepsCreated, planCopies } from "./plan-copies.ts";
 import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
 import { staleReadFaults } from "./receiving-streams.ts";
+import { type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { RestorePlan, RestoreTarget } from "./restore-plan.ts";
 
 /** What the server has under the stream's name, and who copies from that name. */
@@ -22,7 +23,7 @@ export interface LiveSurroundings {
   /** An ordered consumer or a watcher reads `existing`. */
   readonly hasOrdered?: boolean | undefined;
   /** Warnings about the programs that use `existing`. */
-  readonly workers?: readonly string[] | undefined;
+  readonly workers?: readonly Remark[] | undefined;
   /** The names of the consumers that have workers. A swap keeps those from expiring. */
   readonly inUse?: readonly string[] | undefined;
 }
@@ -55,31 +56,36 @@ export function withSurroundings(
       ? "so that new QoS 2 messages are not mistaken for duplicates"
       : "because a mirror or sourcing stream has already seen the lower numbers");
   const liveLast = live.existing?.state.last_seq ?? 0;
-  const restart = `restart ordered consumers and watchers, or they will skip new messages up to sequence ${liveLast}`;
+  const restart: Remark = {
+    code: "ordered-consumers",
+    text: `restart ordered consumers and watchers, or they will skip new messages up to sequence ${liveLast}`,
+    detail: `up to sequence ${liveLast}`,
+  };
   const isReadAhead = action === "replace" && liveLast > expected.streamLastSequence && live.hasOrdered;
-  return {
+  const warnings: Remark[] = [
+    ...(leaving ? leavingWarnings(leaving, stream) : []),
+    // The readers of MQTT's streams are the servers themselves.
+    ...(isMqttStream(stream) ? [] : (live.workers ?? [])),
+    ...(action === "replace" && stream === MqttStream.sessions ? [mqttRestart] : []),
+    ...(isReadAhead ? [restart] : []),
+    ...copies.map((copy) => copyText(copy, stream, last)),
+    ...notesWithFaults({
+      faults: staleReadFaults(
+        stream,
+        live.copies.map(({ info }) => info),
+        last,
+      ),
+    }),
+    ...(isMirrorAhead
+      ? [`a mirror has messages that are newer than the backup. Use ${Flag.ifExists} merge to recover them`]
+      : []),
+  ];
+  const extended: RestorePlan = {
     ...plan,
     changes: [...plan.changes, ...(expected.streamLastSequence > last ? [skipped] : [])],
-    warnings: [
-      ...plan.warnings,
-      ...(leaving ? leavingWarnings(leaving, stream) : []),
-      // The readers of MQTT's streams are the servers themselves.
-      ...(isMqttStream(stream) ? [] : (live.workers ?? [])),
-      ...(action === "replace" && stream === MqttStream.sessions ? [mqttRestart] : []),
-      ...(isReadAhead ? [restart] : []),
-      ...copies.map((copy) => copyText(copy, stream, last)),
-      ...notesWithFaults({
-        faults: staleReadFaults(
-          stream,
-          live.copies.map(({ info }) => info),
-          last,
-        ),
-      }),
-      ...(isMirrorAhead
-        ? [`a mirror has messages that are newer than the backup. Use ${Flag.ifExists} merge to recover them`]
-        : []),
-    ],
+    warnings: [...plan.warnings, ...warnings.map(remarkText)],
     ...(copies.length > 0 && { copies }),
     ...(leaving && { leaving }),
   };
+  return withRemarkCodes(extended, warnings);
 }

@@ -1,21 +1,30 @@
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { countText } from "../../text/text.ts";
+import { type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { Refusal } from "./restore-plan.ts";
 
 /** Checks of a plan. Each looks at one aspect and is pure. A person reads what they find in this order. */
 export interface PlanChecks<Case> {
   readonly refusals: readonly ((one: Case) => readonly Refusal[])[];
-  readonly warnings: readonly ((one: Case) => readonly string[])[];
+  readonly warnings: readonly ((one: Case) => readonly Remark[])[];
 }
 
+/** Has the codes of its warnings: see `codedRemarks`. */
 export interface Findings {
   readonly warnings: readonly string[];
   readonly refusals: readonly Refusal[];
 }
 
 export function runChecks<Case>({ refusals, warnings }: PlanChecks<Case>, one: Case): Findings {
-  return { warnings: warnings.flatMap((check) => check(one)), refusals: refusals.flatMap((check) => check(one)) };
+  return findings(
+    warnings.flatMap((check) => check(one)),
+    refusals.flatMap((check) => check(one)),
+  );
 }
+
+const findings = (warnings: readonly Remark[], refusals: readonly Refusal[] = []): Findings =>
+  withRemarkCodes({ warnings: warnings.map(remarkText), refusals }, warnings);
 
 /** Messages that the server removes because of their age. `when`: "at once". */
 export function checkAges(
@@ -26,17 +35,21 @@ export function checkAges(
   mayBeEmpty = false,
 ): Findings {
   if (expired === 0 || (config.max_age ?? 0) === 0) return { warnings: [], refusals: [] };
-  const text = `max_age will delete ${expired} of ${countText(messages, "message")} ${when}`;
+  const detail = `${expired} of ${countText(messages, "message")}`;
+  const text = `max_age will delete ${detail} ${when}`;
   if (expired < messages || mayBeEmpty)
-    return { warnings: [`${text}. Pass ${Flag.liftMaxAge} to keep them`], refusals: [] };
+    return findings([{ code: "max-age", text: `${text}. Pass ${Flag.liftMaxAge} to keep them`, detail }]);
   const hint = `Pass ${Flag.liftMaxAge} to keep the expired messages, and set max_age again when you no longer need them.`;
   return { warnings: [], refusals: [{ code: "max-age", text: `${text}, leaving the stream empty`, hint }] };
 }
 
-export const checkTtl = (messages: number): readonly string[] =>
-  messages === 0
-    ? []
-    : [`messages with an expired per-message TTL will be dropped (${countText(messages, "message")} with a TTL)`];
+export function checkTtl(messages: number): readonly Remark[] {
+  if (messages === 0) return [];
+  const detail = `${countText(messages, "message")} with a TTL`;
+  return [
+    { code: "message-ttl", text: `messages with an expired per-message TTL will be dropped (${detail})`, detail },
+  ];
+}
 
 /** `when`: "it is restored". */
 export const checkCopying = ({ mirror, sources }: StreamConfig, when: string): readonly string[] =>

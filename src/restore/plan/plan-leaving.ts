@@ -3,6 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import type { LiveContent } from "./live-content.ts";
+import type { Remark } from "./remarks.ts";
 import type { Leaving } from "./restore-plan.ts";
 
 /** A plan names no more keys than this. */
@@ -29,17 +30,26 @@ export function planLeaving(
 }
 
 /** Nothing if no message leaves. `stream`: its name. Pure. */
-export function leavingWarnings({ messages, notBackedUp, keys }: Leaving, stream: string): string[] {
+export function leavingWarnings({ messages, notBackedUp, keys }: Leaving, stream: string): Remark[] {
   if (messages === 0) return [];
-  const remedy = isMqttStream(stream) ? "the safety backup keeps them" : `${Flag.ifExists} merge keeps them`;
-  const backups = (count: number): string =>
-    `${count === 0 ? "a backup has them all" : `the newest backup lacks ${groupDigits(count)} of them`}; ${remedy}`;
-  const leave = `${countText(messages, "live message")} ${messages === 1 ? "leaves" : "leave"} the stream`;
-  if (!keys || keys.leaving === 0) return [`${leave}, and ${backups(notBackedUp)}`];
-  const names = keys.leaving > 5 ? `${shortNameList(keys.names.slice(0, 5))} and others` : shortNameList(keys.names);
-  const of = countText(keys.live, stream.startsWith("OBJ_") ? "live object" : "live key");
+  const isMqtt = isMqttStream(stream);
+  const remedy = isMqtt ? "The safety backup keeps them" : `${Flag.ifExists} merge keeps them`;
+  const deleted = `${countText(messages, "existing message")} (${backedUpText(notBackedUp)})`;
+  if (keys && keys.leaving > 0) {
+    const names = keys.leaving > 5 ? `${shortNameList(keys.names.slice(0, 5))} and others` : shortNameList(keys.names);
+    const affected = `${groupDigits(keys.leaving)} of ${countText(keys.live, stream.startsWith("OBJ_") ? "object" : "key")}`;
+    return [
+      `replacing the bucket discards the current values of ${affected}: ${names} (${backedUpText(keys.notBackedUp)}). ${remedy}`,
+      `in total, replacing the bucket deletes ${deleted}`,
+    ];
+  }
+  const text = `replacing the stream deletes ${deleted}. ${remedy}`;
+  // The shared summary recommends a merge, which MQTT does not allow.
+  if (isMqtt) return [text];
   return [
-    `the current values of ${groupDigits(keys.leaving)} of ${of} leave the bucket (${names}), and ${backups(keys.notBackedUp)}`,
-    `${leave} in all, and ${backups(notBackedUp).split(";")[0]}`,
+    { code: "replaced-messages", text, detail: `${countText(messages, "message")}, ${backedUpText(notBackedUp)}` },
   ];
 }
+
+const backedUpText = (notBackedUp: number): string =>
+  notBackedUp === 0 ? "all backed up" : `${groupDigits(notBackedUp)} not in the latest backup`;

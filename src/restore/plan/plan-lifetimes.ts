@@ -7,6 +7,7 @@ import { held, isHeld, isKept, isMarked, withoutHold } from "../../jetstream/hel
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
+import { type CodedRemark, type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { RestoreSource } from "./restore-plan.ts";
 import { isShortLived, thresholdLimit } from "./workers-in-use.ts";
 
@@ -56,7 +57,7 @@ export function planLifetimes(
 ): LifetimesPlan {
   const change: ConsumerChange[] = [];
   const changes: string[] = [];
-  const warnings: string[] = [];
+  const warnings: Remark[] = [];
   for (const consumer of consumers.filter(({ config }) => config.durable_name)) {
     const { name, config } = consumer;
     const limit = ownIdleLimit(consumer, stream);
@@ -68,10 +69,10 @@ export function planLifetimes(
       );
     } else if (limit !== undefined && !inUse.includes(name)) {
       const span = spanText((keptLimit(consumer) ?? limit) / 1e6);
-      warnings.push(
+      const text =
         `consumer "${name}" and its position will be deleted unless a client uses it within ${span} of the restore ` +
-          `(inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
-      );
+        `(inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`;
+      warnings.push({ code: "idle-consumer", text, detail: `"${name}" after ${span}` });
     }
     const until = Date.parse(String(config.pause_until ?? ""));
     // A pause that ended before the last message does not matter.
@@ -87,22 +88,23 @@ export function planLifetimes(
   const ephemeral = awaited.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
   const byLimit = Map.groupBy(ephemeral, (one) => keptLimit(one) ?? ownIdleLimit(one, stream) ?? ephemeralNs);
   for (const [limit, alike] of byLimit) {
-    warnings.push(
-      `ephemeral ${consumerNames(alike)} will be deleted unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,
-    );
+    const [names, span] = [consumerNames(alike), spanText(limit / 1e6)];
+    const text = `ephemeral ${names} will be deleted unless a client subscribes within ${span} of the restore`;
+    warnings.push({ code: "ephemeral-consumer", text, detail: `${names} within ${span}` });
   }
-  return { change, changes, warnings };
+  return withRemarkCodes({ change, changes, warnings: warnings.map(remarkText) }, warnings);
 }
 
 /** After the restore: the time at which the server deletes idle consumers. `since`: ms since 1970. Pure. */
-export function deletionNotes(consumers: readonly ConsumerFacts[], since: number): string[] {
-  return consumers.flatMap((consumer) => {
+export function deletionNotes(consumers: readonly ConsumerFacts[], since: number): CodedRemark[] {
+  return consumers.flatMap((consumer): CodedRemark[] => {
     const limit = consumer.config.durable_name && !isMarked(consumer.config) ? idleLimit(consumer) : undefined;
     if (limit === undefined) return [];
     const until = new Date(since + limit / 1e6)
       .toISOString()
       .replace(/\.\d+Z$/, " UTC")
       .replace("T", " ");
-    return [`consumer "${consumer.name}" and its position will be deleted at ${until} unless a client uses it first`];
+    const text = `consumer "${consumer.name}" and its position will be deleted at ${until} unless a client uses it first`;
+    return [{ code: "consumer-deadline", text, detail: `"${consumer.name}" at ${until}` }];
   });
 }

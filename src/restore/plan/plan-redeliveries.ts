@@ -1,6 +1,7 @@
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { countText, groupDigits } from "../../text/text.ts";
+import type { CodedRemark } from "./remarks.ts";
 
 /** Upper bounds for the restored messages that a consumer receives although it may have had them before. */
 export interface PlannedRedeliveries {
@@ -52,17 +53,24 @@ function restoredStart(
   return { position: state.delivered.stream_seq, pending: state.pending };
 }
 
-/** One line for each consumer that may receive duplicates, highest bound first. Pure. */
-export function redeliveryLines(redeliveries: readonly PlannedRedeliveries[] = []): string[] {
+/** One remark for each consumer that may receive duplicates, highest bound first. Pure. */
+export function redeliveryRemarks(redeliveries: readonly PlannedRedeliveries[] = []): CodedRemark[] {
   const affected = redeliveries.filter(({ atMost }) => atMost > 0).sort((a, b) => b.atMost - a.atMost);
-  const lines = affected.slice(0, maxListedConsumers).map(({ consumer, atMost, deliveredBeforeBackup }) => {
-    const bound = `consumer "${consumer}": up to ${countText(atMost, "duplicate")}`;
-    if (deliveredBeforeBackup === null || deliveredBeforeBackup === atMost) return bound;
-    return `${bound} (${groupDigits(deliveredBeforeBackup)} delivered before the backup)`;
-  });
+  const listed = affected
+    .slice(0, maxListedConsumers)
+    .map(({ consumer, atMost, deliveredBeforeBackup }): CodedRemark => {
+      const bound = `consumer "${consumer}": up to ${countText(atMost, "duplicate")}`;
+      const isBoundOnly = deliveredBeforeBackup === null || deliveredBeforeBackup === atMost;
+      const text = isBoundOnly ? bound : `${bound} (${groupDigits(deliveredBeforeBackup)} delivered before the backup)`;
+      return { code: "redeliveries", text, detail: `"${consumer}" up to ${groupDigits(atMost)}` };
+    });
   const unlisted = affected.slice(maxListedConsumers);
   const [highest] = unlisted;
-  if (highest === undefined) return lines;
-  const others = countText(unlisted.length, "more consumer");
-  return [...lines, `${others}: up to ${countText(highest.atMost, "duplicate")} each`];
+  if (highest === undefined) return listed;
+  const text = `${countText(unlisted.length, "more consumer")}: up to ${countText(highest.atMost, "duplicate")} each`;
+  return [...listed, { code: "redeliveries", text, detail: text }];
 }
+
+/** The same as lines. Pure. */
+export const redeliveryLines = (redeliveries?: readonly PlannedRedeliveries[]): string[] =>
+  redeliveryRemarks(redeliveries).map(({ text }) => text);

@@ -13,6 +13,7 @@ import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
 import { planConsumers, planPushCopies } from "./plan-consumers.ts";
 import { planLifetimes } from "./plan-lifetimes.ts";
+import { codedRemarks, withRemarkCodes } from "./remarks.ts";
 import { restoreChecks, wayBackRefusals } from "./restore-checks.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
@@ -88,7 +89,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     consumers: [...consumers.warnings, ...lifetimes.warnings],
   });
   const { refusals } = found;
-  return {
+  const plan: RestorePlan = {
     stream,
     action: outcome === "skip" && !halfMade ? "skip" : outcome === "fail" || refusals.length > 0 ? "refuse" : outcome,
     config,
@@ -118,6 +119,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
       ],
     },
   };
+  return withRemarkCodes(plan, [...codedRemarks(found), ...codedRemarks(lifetimes)]);
 }
 
 /** Merges the changes to each consumer into one. */

@@ -13,6 +13,7 @@ import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "./plan-checks.ts";
 import { copiedAgainWarnings } from "./receiving-streams.ts";
+import { codedRemarks } from "./remarks.ts";
 import type { Refusal, RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { leftoverOf, targetStreams } from "./target-streams.ts";
 
@@ -142,9 +143,9 @@ const checkFinishedJobs: WarningCheck = ({ source, config, target }) => {
 const checkLaterJobs: WarningCheck = ({ source, config, outcome }) => {
   const open = source.facts.messages - (source.acknowledged ?? 0);
   if (config.retention !== "workqueue" || outcome === "merge" || open <= 0) return [];
-  return [
-    `the work queue will deliver up to ${countText(open, "job")}, including any that were completed after the backup`,
-  ];
+  const detail = `up to ${countText(open, "job")}`;
+  const text = `the work queue will deliver ${detail}, including any that were completed after the backup`;
+  return [{ code: "work-queue", text, detail }];
 };
 
 const checkLimits: RefusalCheck = (one) => {
@@ -162,11 +163,13 @@ const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) =>
     route === "by-message" || rules.restoresDuplicateWindow ? undefined : duplicatesUntil(facts, config, now);
   const inMemory = config.storage === "memory";
   if (until === undefined || !(inMemory || (route === "as-is" && facts.format === "v2"))) return [];
-  return [
-    `messages from before the backup will not be deduplicated if they are republished before ${new Date(until).toISOString()}, ` +
-      "because Nats-Msg-Id tracking (duplicate_window) is not restored" +
-      (inMemory ? `. Pass ${Flag.storage} file to restore it` : ""),
-  ];
+  const detail = `before ${new Date(until).toISOString()}`;
+  const remedy = `${Flag.storage} file`;
+  const text =
+    `messages from before the backup will not be deduplicated if they are republished ${detail}, ` +
+    "because Nats-Msg-Id tracking (duplicate_window) is not restored" +
+    (inMemory ? `. Pass ${remedy} to restore it` : "");
+  return [{ code: "duplicate-window", text, detail: inMemory ? `${detail}, unless you pass ${remedy}` : detail }];
 };
 
 const keepLeader =
@@ -238,7 +241,7 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
   ],
   warnings: [
     checkUnanswered,
-    (one) => ages(one).warnings,
+    (one) => codedRemarks(ages(one)),
     ({ source }) => checkTtl(source.facts.ttlMessages),
     ({ consumers }) => consumers,
     ({ config }) => checkCopying(config, "it is restored"),

@@ -4,6 +4,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { formatBytes } from "../../text/text.ts";
+import type { Remark } from "./remarks.ts";
 
 /** What each server of a live stream needs beyond what the stream takes now, in bytes. */
 export interface Room {
@@ -47,8 +48,9 @@ export function roomWarnings(
   api: Pick<JetStreamApi, "serverVersion" | "topology">,
   live: StreamInfo,
   facts: ArchiveFacts,
-): readonly string[] {
+): readonly Remark[] {
   const { grows, stages } = roomForSwap(api.serverVersion, live, facts);
   const text = roomText(grows + stages, live.config, api.topology === "cluster");
-  return text ? [text] : [];
+  if (!text) return [];
+  return [live.config.storage === "memory" ? text : { code: "disk-space", text, detail: formatBytes(grows + stages) }];
 }

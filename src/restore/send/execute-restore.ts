@@ -9,6 +9,7 @@ import { deletionNotes } from "../plan/plan-lifetimes.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { inHomeCluster } from "../plan/prepare-restore.ts";
 import type { Reach } from "../plan/receiving-streams.ts";
+import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import { replicasBehind, type WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
@@ -191,7 +192,9 @@ function withDeletions(found: ReadBack, { facts, live }: PreparedRestore, since:
   const there = idle.filter(({ name }) =>
     outcome.consumers.some((one) => one.name === name && one.outcome !== "missing" && one.outcome !== "no-state"),
   );
-  return { ...found, outcome: { ...outcome, notes: [...outcome.notes, ...deletionNotes(there, since)] } };
+  const deletions = deletionNotes(there, since);
+  const notes = [...outcome.notes, ...deletions.map(remarkText)];
+  return { ...found, outcome: withRemarkCodes({ ...outcome, notes }, deletions) };
 }
 
 /** Waits for the replicas. The stream is restored already, so an error here is only a note. */

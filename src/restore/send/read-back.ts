@@ -12,6 +12,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, until } from "../../system/until.ts";
+import { countText } from "../../text/text.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";

@@ -13,6 +13,7 @@ import { unlessCancelled } from "../plan/live-copies.ts";
 import { serverOf } from "../plan/observe-target.ts";
 import { checkCopying } from "../plan/plan-checks.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
+import { codedRemarks, withRemarkCodes } from "../plan/remarks.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { claimOf, shareQuota } from "../plan/share-quota.ts";
 import { pinToHomeCluster, type ResolvedTarget } from "../plan/stream-address.ts";
@@ -188,7 +189,7 @@ async function planStream(
   return {
     planned: {
       ...planned,
-      ...told,
+      ...withRemarkCodes(told, codedRemarks(plan)),
       action: refusals.length > 0 ? "refuse" : existing || run.isMerging(one) ? "merge" : "create",
     },
     demand:

@@ -9,6 +9,7 @@ import { hasFaults, known } from "../job/restore-result.ts";
 import { foldedRemarks } from "../merge/report/many-merges.ts";
 import { notesWithFaults } from "../plan/fault.ts";
 import type { LossReport } from "../plan/loss-report.ts";
+import { codedRemarks, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
@@ -183,7 +184,7 @@ export function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefin
     ...warningsOf(detail.plan),
     ...notesWithFaults(outcome).filter((text) => text !== outcome.arrivedNote),
   ];
-  return {
+  const restored: StreamOutcome = {
     status: "restored",
     messages: info.state.messages,
     notes,
@@ -191,4 +192,5 @@ export function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefin
     hasFaults: hasFaults(detail),
     detail,
   };
+  return withRemarkCodes(restored, [...codedRemarks(detail.plan), ...codedRemarks(outcome)]);
 }

@@ -1,0 +1,76 @@
+import { Flag } from "../../hints/flag.ts";
+import type { Remark, RemarkCode } from "../../restore/plan/remarks.ts";
+import { countText, groupDigits } from "../../text/text.ts";
+
+export interface StreamRemark {
+  readonly stream: string;
+  readonly remark: Remark;
+}
+
+export interface RemarkGroup {
+  readonly text: string;
+  /** The streams that it applies to, with their details. */
+  readonly scope: string;
+}
+
+interface Scope {
+  /** The number of streams in the report. */
+  readonly total: number;
+  /** Default: all are named. */
+  readonly maxNamed?: number;
+}
+
+const summaries: Readonly<Record<RemarkCode, string>> = {
+  "consumer-deadline": "consumers and their positions will be deleted at these times unless a client uses them first",
+  "disk-space": "cannot check free disk space. Make sure it is available on each server that hosts these streams",
+  "duplicate-window": "republished messages from before the backup will not be deduplicated (duplicate_window)",
+  "ephemeral-consumer": "ephemeral consumers will be deleted unless a client subscribes in time",
+  "idle-consumer": `idle consumers and their positions will be deleted (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
+  "max-age": `max_age will delete messages immediately. Pass ${Flag.liftMaxAge} to keep them`,
+  "message-ttl": "messages with an expired per-message TTL will be dropped",
+  "ordered-consumers": "restart ordered consumers and watchers, or they will skip new messages",
+  redeliveries: "consumers may receive duplicate messages",
+  "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. ${Flag.ifExists} merge keeps them`,
+  "work-queue": "work queues will also deliver jobs that were completed after the backup",
+};
+
+/** One group for each code, and one for each text that has no code. Pure. */
+export function groupRemarks(remarks: readonly StreamRemark[], scope: Scope): RemarkGroup[] {
+  const groups = Map.groupBy(remarks, ({ remark }) => (typeof remark === "string" ? `text ${remark}` : remark.code));
+  return Array.from(groups.values(), (group) => {
+    const { stream, remark } = group[0] as StreamRemark;
+    if (typeof remark === "string") return { text: remark, scope: scopeText(group, scope) };
+    if (group.length === 1) return { text: remark.text, scope: stream };
+    return { text: summaries[remark.code], scope: scopeText(group, scope) };
+  });
+}
+
+/** "all 30 streams", or "A, B (2 messages); C (1 message)": streams with the same details share them. */
+function scopeText(group: readonly StreamRemark[], { total, maxNamed = Number.POSITIVE_INFINITY }: Scope): string {
+  const streams = Array.from(
+    Map.groupBy(group, ({ stream }) => stream),
+    ([name, own]) => ({ name, details: detailsText(own) }),
+  );
+  const distinctDetails = new Set(streams.map(({ details }) => details));
+  const isSameForAll = total > 1 && streams.length === total && distinctDetails.size === 1;
+  if (isSameForAll) return `all ${countText(total, "stream")}${streams[0]?.details}`;
+  const named = streams.sort((a, b) => a.name.localeCompare(b.name)).slice(0, maxNamed);
+  const parts = Array.from(
+    Map.groupBy(named, ({ details }) => details),
+    ([details, alike]) => alike.map(({ name }) => name).join(", ") + details,
+  );
+  const unnamed = streams.length - named.length;
+  if (unnamed > 0) parts.push(`and ${groupDigits(unnamed)} more (pass ${Flag.json} to list all)`);
+  return parts.join("; ");
+}
+
+function detailsText(remarks: readonly StreamRemark[]): string {
+  const details = remarks.flatMap(({ remark }) => (typeof remark === "string" ? [] : remark.detail));
+  return details.length === 0 ? "" : ` (${details.join(", ")})`;
+}
+
+/** A titled list, or nothing without groups. Pure. */
+export function remarksText(title: string, groups: readonly RemarkGroup[]): string {
+  if (groups.length === 0) return "";
+  return `${title}\n${groups.map(({ text, scope }) => `  ${text}\n    Applies to: ${scope}\n`).join("")}`;
+}
