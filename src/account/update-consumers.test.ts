@@ -57,9 +57,9 @@ describe("an update of the consumers of an existing stream", () => {
     await answer(nc, (await fetchMessages(nc, "A", "c", 5)).slice(0, 2));
     const basis = { durable_name: "c", ack_policy: "explicit", max_deliver: 5 };
     for (const [wanted, text] of [
-      [{ filter_subject: "a.c" }, /no longer receives all messages of >/],
-      [{ max_deliver: 1 }, /are not delivered again/],
-      [{ inactive_threshold: 60e9 }, /deletes it and its position/],
+      [{ filter_subject: "a.c" }, /no longer covers >/],
+      [{ max_deliver: 1 }, /will not be redelivered/],
+      [{ inactive_threshold: 60e9 }, /delete the consumer and its position/],
     ] as const) {
       const refused = await updateStream(session, config, [{ ...basis, ...wanted }]);
       assert.match(refused.error?.message ?? "", text);
@@ -78,9 +78,9 @@ describe("an update of the consumers of an existing stream", () => {
     const { nc, session } = story;
     const explicit = { ack_policy: "explicit" };
     const cases: readonly (readonly [live: Config, wanted: Config, consumer: Config, text: RegExp])[] = [
-      [{}, { max_consumers: 1 }, {}, /2 consumers, and max_consumers is 1/],
-      [{}, { consumer_limits: { max_ack_pending: 10 } }, { max_ack_pending: 5 }, /"stays" has more.*max_ack_pending/],
-      [{ retention: "workqueue" }, { retention: "workqueue" }, {}, /"new" and "stays" would get the same messages/],
+      [{}, { max_consumers: 1 }, {}, /2 consumers, but max_consumers is 1/],
+      [{}, { consumer_limits: { max_ack_pending: 10 } }, { max_ack_pending: 5 }, /"stays" exceeds.*max_ack_pending/],
+      [{ retention: "workqueue" }, { retention: "workqueue" }, {}, /"new" and "stays" have overlapping filters/],
     ];
     for (const [index, [live, wanted, consumer, text]] of cases.entries()) {
       const basis = { name: `S${index}`, subjects: [`s${index}.*`] };

@@ -83,7 +83,11 @@ for (const version of versions) {
       const updated = await updateStream(session, config, [consumer]);
       assert.equal(updated.status, "updated", updated.error?.message);
       const said = updated.changes.join("\n");
-      for (const part of [/max_age: 3600000000000 → none/, /consumer "c": max_ack_pending: 7/, /stay unchanged: other/])
+      for (const part of [
+        /max_age: 3600000000000 → none/,
+        /consumer "c": max_ack_pending: 7/,
+        /not in the backup: other/,
+      ])
         assert.match(said, part);
       const { config: now } = await session.api.streamInfo("A");
       assert.deepEqual([now.max_age, now.description, now.allow_direct], [0, undefined, false]);
@@ -124,7 +128,7 @@ describe("an update of an existing stream", () => {
       Array.from({ length: 20 }, () => ({ subject: "a", payload: "1" })),
     );
     const refused = await updateStream(story.session, { ...config, max_msgs: 10 });
-    assert.match(refused.error?.message ?? "", /max_msgs 10: .*refuses new messages/);
+    assert.match(refused.error?.message ?? "", /max_msgs 10: .*reject new messages/);
   });
 
   it("counts messages whose TTL has expired", async () => {
@@ -141,7 +145,7 @@ describe("an update of an existing stream", () => {
       assert.deepEqual([planned.messages, planned.losses?.[0]?.messages], [4, 2], JSON.stringify(planned));
     }, 100);
     const updated = await updateStream(session, config, [], { agree: true });
-    assert.match(updated.changes.join("\n"), /lost: allow_msg_ttl deletes 2 of 4 messages/);
+    assert.match(updated.changes.join("\n"), /loss: allow_msg_ttl deletes 2 of 4 messages/);
   });
 
   it("moves subjects from one stream to another in any order, and a failure does not stop the others", async () => {

@@ -31,7 +31,7 @@ for (const version of ["2.10", "2.14", "2.15"]) {
           // Relight does not wait for a mirror that is slow to go on. This test does.
           assert.deepEqual(
             done.outcome.notes.filter(
-              (note) => !/keeps opt_start_seq|do not restart servers|will go on copying/.test(note),
+              (note) => !/still has opt_start_seq|do not restart servers|resumed copying/.test(note),
             ),
             [],
           );

@@ -41,7 +41,7 @@ describe("a restore into a running system", () => {
         ["TOTALS", 30, true, 31],
       ],
     );
-    assert.match(plan.warnings.join("\n"), /mirror "STANDBY" keeps .* up to sequence 30.* from 31 on/);
+    assert.match(plan.warnings.join("\n"), /mirror "STANDBY" will keep .* up to sequence 30.* resume at sequence 31/);
     await site.publish("ORDERS.a", fresh);
     await site.holds("TOTALS", [...old, ...lost, ...other, ...fresh]);
     assert.deepEqual((await site.session.api.streamInfo("TOTALS")).config, config);
@@ -133,9 +133,6 @@ describe("a restore into a running system", () => {
     const { plan } = await site.restored("KV_conf", { cut: { select: { subjects: ["$KV.conf.db.>"] } } });
     const keys = { live: 4, leaving: 3, notBackedUp: 1, names: ["lang", "new", "theme"] };
     assert.deepEqual(plan.leaving, { messages: 8, notBackedUp: 1, keys });
-    assert.match(
-      plan.warnings.join("\n"),
-      /3 of 4 live keys .*the newest backup lacks 1 of them; --if-exists merge keeps them/,
-    );
+    assert.match(plan.warnings.join("\n"), /3 of 4 keys: .*\(1 not in the latest backup\)\. Use --if-exists merge/);
   });
 });

@@ -198,7 +198,7 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
       const warnings: string[] = [];
       const onUnrecorded = (text: string): void => void warnings.push(text);
       await restore({ repository: story.repository.through(readOnlyStore(story.store)), onUnrecorded });
-      assert.match(warnings.join("\n"), /^the restore is not recorded[^\n]*$/);
+      assert.match(warnings.join("\n"), /^failed to record the restore[^\n]*$/);
       let reports = 0;
       const counting = watchedStore(story.store, ({ kind, name }, work) => {
         if (kind === "put" && name.endsWith("-restore")) reports++;

@@ -32,7 +32,7 @@ describe("the plan of a restore", () => {
   });
 
   it("sends a field that it does not know only to a server that it does not know", () => {
-    assert.match(plan("2.15.3", { max_msg: 5 }, []).changes.join(), /max_msg is left out/);
+    assert.match(plan("2.15.3", { max_msg: 5 }, []).changes.join(), /max_msg: removed/);
     assert.equal(plan("2.16.0", { max_msg: 5 }, []).config.max_msg, 5);
   });
 
@@ -40,7 +40,7 @@ describe("the plan of a restore", () => {
     const limits = { ...unlimitedAccount.limits, max_ack_pending: 10, storage_max_stream_bytes: 100 };
     const account = { ...unlimitedAccount, tiers: { R1: { ...unlimitedAccount, limits } } };
     const { refusals, consumerEdit } = plan("2.15.3", { max_bytes: 101 }, [{ max_ack_pending: 11 }], { account });
-    assert.match(refusals[0]?.text ?? "", /allows a stream 100 at most/);
+    assert.match(refusals[0]?.text ?? "", /allows at most 100 per stream/);
     assert.deepEqual(consumerEdit.change[0]?.fields, { max_ack_pending: 10 });
   });
 

@@ -22,7 +22,7 @@ interface Scope {
 
 const summaries: Readonly<Record<RemarkCode, string>> = {
   "consumer-deadline": "consumers and their positions will be deleted at these times unless a client uses them first",
-  "disk-space": "cannot check free disk space. Make sure it is available on each server that hosts these streams",
+  "disk-space": "cannot check free disk space. Make sure each server has the space listed for its streams",
   "duplicate-window": "republished messages from before the backup will not be deduplicated (duplicate_window)",
   "ephemeral-consumer": "ephemeral consumers will be deleted unless a client subscribes in time",
   "idle-consumer": `idle consumers and their positions will be deleted (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
@@ -30,7 +30,7 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "message-ttl": "messages with an expired per-message TTL will be dropped",
   "ordered-consumers": "restart ordered consumers and watchers, or they will skip new messages",
   redeliveries: "consumers may receive duplicate messages",
-  "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. ${Flag.ifExists} merge keeps them`,
+  "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. Use ${Flag.ifExists} merge to keep them`,
   "work-queue": "work queues will also deliver jobs that were completed after the backup",
 };
 

@@ -21,7 +21,7 @@ it("RP-99: a restore warns of streams whose backups are from an earlier run than
     const { states } = await selectBackups(story.repository, { ...selection, purpose: "restore" });
     assert.deepEqual((await selectSite(story.repository, selection)).states, states);
     const warned = states.filter(({ warnings }) =>
-      warnings?.some((text) => text.includes("earlier run than that of IN")),
+      warnings?.some((text) => text.includes("older than the backup of IN")),
     );
     return warned.map(({ entry }) => entry.stream).sort();
   };

@@ -27,5 +27,5 @@ export function fullWarnings(config: StreamConfig, size: Size, areBehindLive = f
   const effect = "new messages will evict current messages before the older restored messages. Raise the limit first";
   if (limit) return [`${full}, so ${effect}`];
   const mayFillSubject = size.messages >= limitOf(config.max_msgs_per_subject);
-  return mayFillSubject ? [`in a subject that reaches max_msgs_per_subject, ${effect}`] : [];
+  return mayFillSubject ? [`once a subject reaches max_msgs_per_subject, ${effect}`] : [];
 }

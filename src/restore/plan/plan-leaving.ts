@@ -33,7 +33,7 @@ export function planLeaving(
 export function leavingWarnings({ messages, notBackedUp, keys }: Leaving, stream: string): Remark[] {
   if (messages === 0) return [];
   const isMqtt = isMqttStream(stream);
-  const remedy = isMqtt ? "The safety backup keeps them" : `${Flag.ifExists} merge keeps them`;
+  const remedy = isMqtt ? "The safety backup keeps them" : `Use ${Flag.ifExists} merge to keep them`;
   const deleted = `${countText(messages, "existing message")} (${backedUpText(notBackedUp)})`;
   if (keys && keys.leaving > 0) {
     const names = keys.leaving > 5 ? `${shortNameList(keys.names.slice(0, 5))} and others` : shortNameList(keys.names);

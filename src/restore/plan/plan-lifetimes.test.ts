@@ -15,9 +15,9 @@ describe("warnings about the lifetime of restored consumers", () => {
   it("name those that the server deletes while they are idle", () => {
     assert.match(
       warnings({ durable_name: "c", inactive_threshold: 3e11 }),
-      /deletes consumer "c" and its position .* within 5 min/,
+      /consumer "c" and its position will be deleted .* within 5 min/,
     );
-    assert.match(warnings({}), /deletes ephemeral consumer "c" unless a client subscribes within 5 s/);
+    assert.match(warnings({}), /ephemeral consumer "c" will be deleted unless a client subscribes within 5 s/);
     assert.equal(warnings({ durable_name: "c" }), "");
   });
 
@@ -33,10 +33,10 @@ describe("warnings about the lifetime of restored consumers", () => {
 
   it("report pauses that continue or have ended since the backup, but not older ones", () => {
     const paused = (until: string): string => warnings({ durable_name: "c", pause_until: until });
-    assert.match(paused("2026-01-03T00:00:00Z"), /stays paused until 2026-01-03/);
+    assert.match(paused("2026-01-03T00:00:00Z"), /will remain paused until 2026-01-03/);
     assert.match(
       paused("2026-01-01T12:00:00Z"),
-      /was paused until 2026-01-01T12:00:00.000Z, and delivers again at once/,
+      /was paused until 2026-01-01T12:00:00.000Z and will resume delivery immediately/,
     );
     assert.equal(paused("2025-12-31T00:00:00Z"), "");
   });

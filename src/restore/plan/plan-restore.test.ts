@@ -140,7 +140,7 @@ describe("the plan of a restore", () => {
     assert.deepEqual([renamed.stream, renamed.config.subjects, renamed.action], ["CHECK", ["orders.>"], "create"]);
     const beside = plan({ options: { as: "CHECK" }, target: { streams: [original] } });
     assert.deepEqual([beside.stream, beside.config.subjects, beside.refusals], ["CHECK", undefined, []]);
-    assert.match(beside.changes.join(), /subjects are left out because they overlap with those of "ORDERS"/);
+    assert.match(beside.changes.join(), /subjects: removed because they overlap with stream "ORDERS"/);
     const taken = [original, stream("ORDERS_restored", ["other"])];
     assert.equal(
       plan({ options: { ifExists: "side-by-side" }, target: { streams: taken } }).stream,
@@ -164,7 +164,7 @@ describe("the plan of a restore", () => {
     );
     assert.deepEqual(made.consumerEdit.change, [{ name: "groups", fields: { priority_groups: null } }]);
     assert.deepEqual(made.consumerEdit.dropFields, ["priority_groups"]);
-    assert.match(made.warnings.join("\n"), /"a\/b" is left out: its name is not valid/);
+    assert.match(made.warnings.join("\n"), /"a\/b" is skipped: invalid consumer name/);
   });
 
   it("refuses memory storage for an archive that would give an empty stream", () => {
@@ -209,7 +209,7 @@ describe("the plan of a restore", () => {
   it("leaves out first_seq if it would empty the stream, and reports it", () => {
     const on210 = plan({ config: { first_seq: 1 }, version: "2.10.26" });
     assert.ok(!("first_seq" in on210.config));
-    assert.match(on210.changes.join(), /first_seq 1 is left out/);
+    assert.match(on210.changes.join(), /first_seq: removed \(1 /);
     assert.equal(plan({ config: { first_seq: 1 }, version: "2.14.6" }).config.first_seq, 1);
     assert.ok(!("first_seq" in plan({ config: { first_seq: 2 }, version: "2.14.6" }).config));
   });
@@ -221,7 +221,7 @@ describe("the plan of a restore", () => {
     assert.ok(!("allow_batched" in made.config));
     assert.deepEqual(made.config.metadata, { team: "a" });
     assert.equal(made.changes.length, 1);
-    assert.match(made.changes.join(), /allow_msg_counter is left out/);
+    assert.match(made.changes.join(), /allow_msg_counter: removed/);
   });
 
   it("converts archives of 2.15 to v1 for a standalone server, unless gaps are huge", () => {
@@ -258,19 +258,19 @@ describe("the plan of a restore", () => {
     assert.match(warnings, /"both": filter_subjects is left out.* every subject/);
     assert.deepEqual(plan({ facts: { consumers }, version: "2.10.26" }).warnings, []);
     const sources = { config: { sources: [{ name: "A" }] }, target: { clustered: true } };
-    assert.match(plan({ ...sources, version: "2.15.1" }).warnings.join(), /copies everything again/);
+    assert.match(plan({ ...sources, version: "2.15.1" }).warnings.join(), /re-copies all messages/);
     assert.match(
       plan({ ...sources, version: "2.15.1" }).warnings.join(),
-      /restore the stream and its sources in one run/,
+      /Restore the stream and its sources in one run/,
     );
-    assert.doesNotMatch(plan({ ...sources, version: "2.14.6" }).warnings.join(), /everything again/);
+    assert.doesNotMatch(plan({ ...sources, version: "2.14.6" }).warnings.join(), /re-cop(y|ies) all messages/);
     // The archives for such streams cannot contain the positions in the sources.
     const memory = { config: { ...sources.config, storage: "memory" as const }, facts: { format: "v2" as const } };
     const gap = { config: sources.config, facts: { format: "v2" as const, largestGap: 2_000_000 } };
     for (const target of [{ clustered: true }, { clustered: false }]) {
       const told = [memory, gap].map((one) => plan({ ...one, target, version: "2.15.1" }).warnings.join());
-      assert.match(told[0] ?? "", /everything again.* pass --storage file/);
-      assert.match(told[1] ?? "", /gaps this large.* everything again/);
+      assert.match(told[0] ?? "", /re-copy all messages.* Pass --storage file/);
+      assert.match(told[1] ?? "", /very large sequence gaps.* re-copy all messages/);
       assert.doesNotMatch(told.join(), /sources in one run/);
     }
   });
@@ -288,9 +288,9 @@ describe("the plan of a restore", () => {
 it("MG-55: the plan of a work queue says which finished jobs it keeps or hands out again", () => {
   const queue = { ...config, retention: "workqueue" } as const;
   const source = { acknowledged: 60 };
-  assert.match(plan({ source, options: { config: queue } }).warnings.join(), /keeps 60 finished jobs.*up to 40 jobs/);
+  assert.match(plan({ source, options: { config: queue } }).warnings.join(), /retain 60 completed jobs.*up to 40 jobs/);
   assert.deepEqual(plan({ config: queue }).warnings, [
-    "the work queue hands out up to 100 jobs, also those that were finished after the backup",
+    "the work queue will deliver up to 100 jobs, including any that were completed after the backup",
   ]);
   assert.deepEqual(plan({ source }).warnings, []);
 });

@@ -43,7 +43,7 @@ export function tailWarnings({ reason, name, skipping = [], restored, history }:
       "the requested start is after the last message, so no messages are restored",
     skipping.length > 0 && `${skippers} will skip any unprocessed messages before the requested start`,
     history.messages > 0 &&
-      "until the older messages are restored, consumers that replay the whole stream will miss them. Do not use a tail restore for event sourcing",
+      "until the older messages are restored, consumers that replay the whole stream will miss them. A tail restore is not suitable for event sourcing",
   ].filter((text) => text !== false);
 }
 
@@ -88,7 +88,7 @@ export function tailLines(tail: TailPlan | undefined, isDone = false): readonly 
       ? `the oldest message that consumer "${name}" may still need`
       : reason === "chosen"
         ? "as requested"
-        : "which covers the duplicate window and every consumer";
+        : "which includes the duplicate window and all messages that consumers still need";
   const start = `The tail starts at sequence ${groupDigits(firstSequence)}, ${why}.`;
   return isDone ? [start] : [start, `To restore: ${timed(restored)}.`, `Left in the backup: ${timed(history)}.`];
 }

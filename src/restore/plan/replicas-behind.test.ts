@@ -25,7 +25,7 @@ describe("replicas that are behind after a restore", () => {
   it("are named, and so is the server that must not be lost meanwhile", () => {
     const copying = replica("n3", { current: false, lag: 8_000 });
     const { text, worthWaiting } = replicaLag(led(replica("n2"), copying), []);
-    assert.match(text ?? "", /replicas on n3 have not caught up yet: until they have, the loss of n1 can lose/);
+    assert.match(text ?? "", /replicas on n3 are still catching up\. Restored data may be lost if n1 fails/);
     assert.equal(worthWaiting, true);
   });
 
@@ -33,12 +33,12 @@ describe("replicas that are behind after a restore", () => {
     const late = led(replica("n2"), replica("n3", { current: false, active: 0 }));
     const whole = led(replica("n2"), replica("n3"));
     const one = replicaLag(whole, [{ name: "C", ...late }]);
-    assert.match(one.text ?? "", /^the replicas of consumer "C" have not caught up/);
+    assert.match(one.text ?? "", /^the replicas of consumer "C" are still catching up/);
     const three = replicaLag(
       whole,
       ["A", "B", "C"].map((name) => ({ name, ...late })),
     );
-    assert.match(three.text ?? "", /^the replicas of consumers "A", "B" and "C" have not/);
+    assert.match(three.text ?? "", /^the replicas of consumers "A", "B" and "C" are still/);
   });
 
   it("are not waited for if all of them are offline", () => {
@@ -52,7 +52,7 @@ describe("replicas that are behind after a restore", () => {
     const wait = { leftMs: 300 };
     let waits = 0;
     const text = await replicasBehind(api as unknown as JetStreamApi, "S", wait, { onWait: () => waits++ });
-    assert.match(text ?? "", /n2 have not caught up/);
+    assert.match(text ?? "", /n2 are still catching up/);
     assert.ok(wait.leftMs <= 0);
     await replicasBehind(api as unknown as JetStreamApi, "T", wait, { onWait: () => waits++ });
     assert.equal(waits, 1, "the second stream of the run is looked at once");

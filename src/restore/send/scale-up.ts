@@ -120,9 +120,13 @@ async function requireReplicas(
   const stream = config.name;
   const late = await awaitReplicas(context, api, config, names);
   if (late.length === 0) return;
-  throw new RelightError("RESTORE_FAILED", `the cluster did not add the replicas of ${nameList(late)} in "${stream}"`, {
-    context: { stream, isScaleUp: true },
-  });
+  throw new RelightError(
+    "RESTORE_FAILED",
+    `timed out waiting for the cluster to add replicas for ${nameList(late)} in stream "${stream}"`,
+    {
+      context: { stream, isScaleUp: true },
+    },
+  );
 }
 
 /** Whether the consumer's leader says that it has as many replicas as it should. Pure. */

@@ -151,7 +151,7 @@ function encodingOf(
     const lastSequence = restored?.get(name);
     return lastSequence === undefined ? [] : [[name, lastSequence] as const];
   });
-  const late = lateConsumers(prepared).map(({ name }) => ({ name, reason: "it is created afterwards" }));
+  const late = lateConsumers(prepared).map(({ name }) => ({ name, reason: "created after the stream is restored" }));
   return {
     format: plan.route === "as-v1" ? "v1" : plan.format,
     config: plan.config,

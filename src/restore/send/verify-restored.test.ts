@@ -47,9 +47,9 @@ describe("a restored stream, compared with the plan and the archive", () => {
   it("is wrong with too few or too many messages, other first or last sequences, or a missing consumer", () => {
     for (const [seen, text] of [
       [{ state: { messages: 9 } }, /the stream has 9 messages, but the archive has 10/],
-      [{ state: { messages: 11 } }, /deleted messages came back/],
-      [{ state: { last_seq: 11 } }, /the last sequence is 11, but was 12/],
-      [{ state: { first_seq: 2 } }, /the first sequence is 2, but was 1/],
+      [{ state: { messages: 11 } }, /deleted messages reappeared/],
+      [{ state: { last_seq: 11 } }, /expected last sequence 12 but found 11/],
+      [{ state: { first_seq: 2 } }, /expected first sequence 1 but found 2/],
       [{ consumer: { name: "other" } }, /consumer "c" is missing/],
     ] as const) {
       assert.match(outcomeOf(seen).mismatches.join(), text);

@@ -22,15 +22,15 @@ describe("the writers of messages after a restore", () => {
     const due = new Date(Date.now() + 1_500).toISOString().replace(/\.\d+/, "");
     const schedule = [["Nats-Schedule", `@at ${due}`] as const, ["Nats-Schedule-Target", "planned.due"] as const];
     await publishAll(nc, [{ subject: "planned.one", payload: "", headers: schedule }]);
-    assert.match(await grows("PLANNED", 1), /^scheduled messages/);
+    assert.match(await grows("PLANNED", 1), /^message schedules/);
 
     const markers = { allow_msg_ttl: true, allow_rollup_hdrs: true, subject_delete_marker_ttl: 3_600_000_000_000 };
     await createStream(nc, { name: "MARKED", subjects: ["marked"], max_age: 1_000_000_000, ...markers });
     await publishAll(nc, [{ subject: "marked", payload: "" }]);
-    assert.match(await grows("MARKED", 1), /^the server itself/);
+    assert.match(await grows("MARKED", 1), /^the server \(delete markers/);
 
     await createStream(nc, { name: "COPY", subjects: ["copy"], sources: [{ name: "MARKED" }] });
-    assert.match(await grows("COPY", 0), /^the streams that it copies from/);
+    assert.match(await grows("COPY", 0), /^source streams/);
     const { state } = await api.streamInfo("COPY");
     await publishAll(nc, [{ subject: "copy", payload: "" }]);
     assert.match(await grows("COPY", state.last_seq), /publishers/);

@@ -25,7 +25,7 @@ describe("the restore of a site with expired backups", () => {
     const flags = ["--all-accounts", "--yes", ...story.repository, ...site.flags];
     const { stdout, stderr } = await story.run(3, "restore", id, ...flags);
     assert.match(stderr, /has expired:\n {2}AUDIT\/LOG\n/);
-    assert.doesNotMatch(stdout, /LOG|Nothing remains/);
+    assert.doesNotMatch(stdout, /LOG|No further action/);
     await awaitMessages(site, "SHOP/ORDERS", 3);
 
     await site.wipeHub();

@@ -22,7 +22,9 @@ function warningsAt(was: number, is: number): readonly string[] {
 
 describe("the space of a new server", () => {
   it("is named if it was set lower, or is at most half of the old", () => {
-    assert.deepEqual(warningsAt(20 * gib, 15 * gib), ["max_file_store is 15.0 GiB, and was 20.0 GiB on the old site"]);
+    assert.deepEqual(warningsAt(20 * gib, 15 * gib), [
+      "max_file_store is 15.0 GiB, but was 20.0 GiB on the original site",
+    ]);
     assert.equal(warningsAt(shareOf(6_000_001), shareOf(2_000_001)).length, 1);
   });
 

@@ -138,7 +138,7 @@ describe("a deleted tenant", () => {
       await site.wipe();
       const { pushed, remains } = await story.restoreJson(0, "--yes", "--what-fits");
       assert.deepEqual(pushed, ["SHOP"]);
-      assert.match(remains[0]?.hint ?? "", /A deleted account then comes back too/);
+      assert.match(remains[0]?.hint ?? "", /also restores deleted accounts/);
     });
   }
 });

@@ -47,7 +47,7 @@ describe("the restore of a site with odd accounts", () => {
       "TIGHT/B failed",
     ]);
     assert.deepEqual(plan.warnings, [
-      { about: ["n1"], text: "max_payload is 1.00 MiB, and was 4.00 MiB on the old site" },
+      { about: ["n1"], text: "max_payload is 1.00 MiB, but was 4.00 MiB on the original site" },
     ]);
     assert.equal(plan.streams.find(({ name }) => name === "CLOSED/A")?.refusals[0]?.code, "account-connections");
     assert.deepEqual(push_again.toSorted(), ["SHOP", "TIGHT"]);
@@ -102,8 +102,8 @@ describe("what was removed on purpose", () => {
       "SMALL/NEW",
     ]);
     const [superseded, crowdedOut] = remains;
-    assert.match(`${superseded?.about}: ${superseded?.text}`, /^SHOP\/A_OLD: .* NEW has its subjects/);
-    assert.match(`${crowdedOut?.about}: ${crowdedOut?.text}`, /^SMALL\/A_OLD: .*may have 1 stream/);
+    assert.match(`${superseded?.about}: ${superseded?.text}`, /^SHOP\/A_OLD: .* NEW uses its subjects/);
+    assert.match(`${crowdedOut?.about}: ${crowdedOut?.text}`, /^SMALL\/A_OLD: .*stream limit \(1 of 1\)/);
     await awaitMessages(site, "SMALL/NEW", 3);
     const oneAccount = [...story.repository, ...site.flags.filter((flag) => flag !== "--all-accounts")];
     await story.run(0, ...(superseded?.hint?.split("relight ")[1]?.split(" ") ?? []), ...oneAccount);
@@ -112,7 +112,7 @@ describe("what was removed on purpose", () => {
     // A stream that is named comes back, but without those subjects.
     await site.wipe();
     const { stdout } = await story.restore(0, "SHOP/A_OLD", "SHOP/NEW", "--yes");
-    assert.match(stdout, /SHOP\/A_OLD: it comes back without hub\.A_OLD\.>/);
+    assert.match(stdout, /are not restored: hub\.A_OLD\.>\n +Applies to: SHOP\/A_OLD/);
     await awaitMessages(site, "SHOP/A_OLD", 2);
     assert.deepEqual((await infoOf(site, "SHOP/NEW")).config.subjects, ["hub.NEW.>", "hub.A_OLD.*"]);
   });

@@ -25,11 +25,14 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   const asked = await story.restore(2);
   assert.match(
     asked.stdout,
-    /^The site can hold it all\.\n.*Accounts: 3 to push, 1 there already\nStreams: {2}3 to create/s,
+    /^The target site can host all streams\.\n.*Accounts: 3 to push, 1 already present\nStreams: {2}3 to create/s,
   );
   assert.equal((await readSite(site)).jwts.size, 0);
   const { stdout } = await story.restore(0, "--yes");
-  assert.match(stdout, /Restored 3 accounts and 3 streams with 15 messages.*no difference.*Nothing remains to do/s);
+  assert.match(
+    stdout,
+    /Restored 3 accounts and 3 streams with 15 messages.*no difference.*No further action is required/s,
+  );
   assert.match(stdout, /\nBack:\n.*SHOP\/ORDERS: 5 messages.*\nOnly in a backup: nothing.\nIn no backup:\n/s);
   assert.deepEqual(compareSites(before, await readSite(site)), []);
 
@@ -40,7 +43,7 @@ it("brings a wiped site back with one command, and changes nothing when that is 
 
   await jsRequest(await site.connect("SHOP"), "STREAM.PURGE.ORDERS");
   const purged = await story.restore(3, "--yes", "--verbose");
-  assert.match(purged.stdout, /ORDERS: it lacks the messages of its backup before sequence 8/);
+  assert.match(purged.stdout, /ORDERS: the stream is missing backed-up messages before sequence 8/);
   assert.match(
     purged.stdout,
     /Only in a backup:\n {2}SHOP\/ORDERS: .*\n +relight restore \S+ SHOP\/ORDERS --if-exists merge/,

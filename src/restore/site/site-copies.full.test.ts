@@ -84,7 +84,7 @@ for (const [version, size] of sites) {
       await story.backUp("COPY", "ALL", "NEAR");
       await site.wipe();
       const { stdout } = await story.restore(0, "--yes");
-      assert.match(stdout, /SHOP@hub\/ORDERS: its backup ends at sequence 6, and .* had copied up to 10/);
+      assert.match(stdout, /SHOP@hub\/ORDERS: the backup ends at sequence 6, but .* had copied up to 10/);
       await publishMore();
       await expectCounts(site, { ...counts(11, 2), "SHOP/ORDERS": 7 });
     });
@@ -134,7 +134,7 @@ for (const [version, size] of sites) {
       await site.wipeHub();
       await site.push("SHOP", "AUDIT");
       await create(3);
-      assert.match((await story.restore(3, "--dry-run")).stdout, /it is not the restored backup\n.*--if-exists merge/);
+      assert.match((await story.restore(3, "--dry-run")).stdout, /does not match the backup\n.*--if-exists merge/);
       let [acknowledged, isMerging] = [0, true];
       const publishing = (async () => {
         for (; isMerging; await sleep(20))

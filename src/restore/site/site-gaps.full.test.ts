@@ -21,7 +21,7 @@ it("restores past a backup of empty servers that have the accounts, and misses a
 
   const part = await story.restoreJson(0, "T*/ORDERS", "--first", "T*/O*", "--dry-run");
   assert.deepEqual(part.plan.streams.map(({ name }) => name).sort(), ["T1/ORDERS", "T2/ORDERS"]);
-  assert.match((await story.restore(3, "--dry-run")).stdout, /Not in the plan:\n +VAULT\/SECRETS: /);
+  assert.match((await story.restore(3, "--dry-run")).stdout, /Not included in this restore:\n +VAULT\/SECRETS: /);
   const { remains } = await story.restoreJson(3, "--yes");
   assert.deepEqual(remains.find(({ code }) => code === "no-backup")?.about, ["VAULT/SECRETS"]);
   for (const path of ["T1/ORDERS", "T2/ORDERS"] as const) await awaitMessages(site, path, 3);
@@ -53,8 +53,14 @@ it("keeps a copy back while another stream has its origin's name, so that a merg
   await site.wipeHub();
   await site.push("SHOP");
   await addStream(site, "SHOP/ORDERS", 8);
-  assert.match((await story.restore(0, "--dry-run", "--if-exists", "skip")).stdout, /AUDIT\/COPY: it may miss/);
-  assert.match((await story.restore(1, "--yes")).stdout, /AUDIT\/COPY: it would miss messages of its origin/);
+  assert.match(
+    (await story.restore(0, "--dry-run", "--if-exists", "skip")).stdout,
+    /may miss .*\n +Applies to: AUDIT\/COPY/,
+  );
+  assert.match(
+    (await story.restore(1, "--yes")).stdout,
+    /AUDIT\/COPY: the stream would miss messages, because its origin/,
+  );
   await story.restore(0, "--yes", "--if-exists", "merge");
   await awaitMessages(site, "AUDIT/COPY", 13);
 });

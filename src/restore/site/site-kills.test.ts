@@ -103,7 +103,7 @@ for (const [version, size, ifExists] of testedCases<readonly [string, 1 | 3, str
         (line) =>
           !(
             added.get(/^\w+\/hub\/(\w+)/.exec(line)?.[1] ?? "") &&
-            /was not there before|stream state|pending/.test(line)
+            /did not exist before|stream state|pending/.test(line)
           ),
       );
       assert.deepEqual(differences, [], JSON.stringify(kill));
@@ -130,6 +130,6 @@ it(
     await story.run(0, "restore", "latest", "--yes", ...through(0));
     await story.run(0, "backup", ...through(1));
     const { stdout } = await story.run(0, "snapshots", ...story.repository);
-    assert.match(stdout, /RESTORE SHOP\/ORDERS at .* from its state of [^,]*$/m);
+    assert.match(stdout, /RESTORE SHOP\/ORDERS at .* from its state as of [^,]*$/m);
   },
 );

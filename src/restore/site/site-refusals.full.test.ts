@@ -40,9 +40,12 @@ describe("the restore of a site", () => {
     assert.deepEqual(await lacks(), ["B account-streams", "FAST site-tags", "LARGE site-space", "TILL site-domain"]);
     await site.wipe({ size: 1, server: () => ({}) });
     assert.deepEqual(await lacks(), ["B account-streams", "WIDE site-servers"]);
-    assert.match((await story.restore(1, "--yes")).stdout, /^The site cannot hold it all/);
+    assert.match((await story.restore(1, "--yes")).stdout, /^The target site cannot host all streams/);
     const { stdout } = await story.restore(3, "--yes", "--what-fits", "--replicas", "1");
-    assert.match(stdout, /6 streams with.*What remains for you:\n {2}TIGHT@hub\/B: the account may have 1 stream/s);
+    assert.match(
+      stdout,
+      /6 streams with.*Next steps:\n {2}TIGHT@hub\/B: the account has reached its stream limit \(1 of 1\)/s,
+    );
   });
 
   it("keeps a newer JWT, replaces an older one, and goes on after accounts that fail", async () => {
@@ -68,7 +71,7 @@ describe("the restore of a site", () => {
       .map(({ about, text }) => `${about}: ${text}`)
       .sort()
       .join("\n");
-    assert.match(told, /^EXPIRED: its JWT expired at .*\nKEYLESS\/ORDERS: no key below/);
+    assert.match(told, /^EXPIRED: the account JWT expired at .*\nKEYLESS\/ORDERS: no key below/);
     await site.updateAccount("EXPIRED", { expires: undefined, issued: inSeconds(1) });
     // Each server enables JetStream for a pushed account in its own time.
     const { jwts } = await eventually(() => readSite(site));
@@ -93,12 +96,12 @@ describe("the restore of a site", () => {
     await using other = await TestSite.start({ accounts: [...accounts, "NEW"] });
     const restore = (code: number, ...args: string[]) =>
       story.run(code, "restore", "latest", "--yes", ...story.repository, ...other.flags, ...args);
-    assert.match((await restore(1)).stdout, /signed by a key that the servers' operator does not have/);
+    assert.match((await restore(1)).stdout, /signed by a key that does not belong to the servers' operator/);
     assert.equal((await readSite(other)).jwts.size, 3);
-    assert.match((await restore(2, "--map-account", "OLD=NWE")).stderr, /the site has no account NWE/);
+    assert.match((await restore(2, "--map-account", "OLD=NWE")).stderr, /account NWE not found in the site/);
     assert.match(
       (await restore(2, "--map-account", "*=*", "--map-account", "OLD=SHOP")).stderr,
-      /would all go into SHOP/,
+      /would all be restored into account SHOP/,
     );
     const oneAccount = other.flags.filter((flag) => flag !== "--all-accounts");
     await story.run(0, "restore", "latest", "OLD/*", "--map-account", "OLD=NEW", ...story.repository, ...oneAccount);
@@ -108,7 +111,7 @@ describe("the restore of a site", () => {
     await publishTo(other, "SHOP/ORDERS", 1);
     await awaitMessages(other, "AUDIT/COPY", 5);
     await awaitMessages(other, "NEW/NOTES", 1);
-    assert.match((await restore(0, ...mapping)).stdout, /Back already: 3 streams/);
+    assert.match((await restore(0, ...mapping)).stdout, /Already restored: 3 streams/);
     // Servers of another operator are a new site, which has the new accounts after the next disaster.
     await story.run(0, "backup", ...story.repository, ...other.flags);
     await restore(0);
@@ -151,7 +154,7 @@ describe("the restore of a site", () => {
     await story.run(0, "backup", ...flags(old));
     await using fresh = await start("SHOP");
     const { stdout } = await story.run(3, "restore", "latest", "--yes", ...flags(fresh));
-    assert.match(stdout, /AUDIT.*: the servers lack this account/);
+    assert.match(stdout, /AUDIT.*: the account does not exist on the servers/);
     const nc = await connect({ servers: fresh.url, user: "SHOP", pass: "secret" });
     assert.equal((await readOneStream(nc, "ORDERS").finally(() => nc.close())).messages.length, 1);
   });

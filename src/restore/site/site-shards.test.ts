@@ -29,13 +29,13 @@ const start = (): Promise<SiteStory> =>
 
 describe("a site in shards", () => {
   it(
-    "comes back with shards that run together, and a copy waits for its origin in another account",
+    "comes back with shards that run together, and a copy waiting for origin stream in another account",
     widens,
     async () => {
       await using story = await start();
       const isBack = await lostSite(story);
       const early = await story.restore(11, "--yes", "--shard", "1/4", "--wait-for-shards", "1s");
-      assert.match(early.stdout + early.stderr, /waits for its origin SHOP\/ORDERS/);
+      assert.match(early.stdout + early.stderr, /waiting for origin stream SHOP\/ORDERS/);
       const runs = await Promise.all(
         [3, 2, 1, 0].map((index) => story.restoreJson(0, "--yes", "--shard", `${index}/4`)),
       );

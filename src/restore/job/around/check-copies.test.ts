@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { parseServerVersion } from "../../../jetstream/server-version.ts";
 import { checkCopies } from "./check-copies.ts";
 
-it("MG-47: a mirror that counts more messages than sequences is named, although it has no lag", async () => {
+it("MG-47: a mirror that is corrupt is named, although it has no lag", async () => {
   const state = { messages: 161, first_seq: 1, last_seq: 161 };
   const origin = { config: { name: "K" }, state } as StreamInfo;
   const faultsWith = async (messages: number): Promise<readonly string[]> => {
@@ -23,5 +23,5 @@ it("MG-47: a mirror that counts more messages than sequences is named, although 
     return faults.map(({ text }) => text);
   };
   assert.deepEqual(await faultsWith(161), []);
-  assert.match(String(await faultsWith(201)), /"KM" counts more messages than sequences/);
+  assert.match(String(await faultsWith(201)), /"KM" is corrupt/);
 });

@@ -41,7 +41,10 @@ export async function checkCopies(
     for (const name of waiting) {
       const copy = await api.findStream(name).then((info) => info ?? null, ignoring());
       if (copy === null)
-        faults.push({ text: `its copy "${name}" is gone`, hint: "Restore it, unless it was meant to go." });
+        faults.push({
+          text: `mirror or sourcing stream "${name}" no longer exists`,
+          hint: "Restore the missing stream, unless it was deleted intentionally.",
+        });
       if (copy === null || (copy && isMoving(copy, origin, clock.monotonic() - began))) waiting.delete(name);
       if (copy?.config.mirror) mirrors.set(name, copy);
     }
@@ -59,7 +62,9 @@ export async function checkCopies(
   const see = shellCommand`nats stream info ${first}`;
   return {
     faults,
-    notes: first ? [`it is unknown whether ${names} will go on copying, which can take 2 minutes: ${see}`] : [],
+    notes: first
+      ? [`cannot confirm yet that ${names} resumed copying, which can take 2 minutes. Check with: ${see}`]
+      : [],
   };
 }
 
@@ -91,7 +96,7 @@ function isMoving({ config, mirror, sources, state }: StreamInfo, origin: Stream
 }
 
 const createAgainHint = (mirror: string): string =>
-  `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${mirror}`}`;
+  `Make sure that the origin or a backup contains all messages you need, then recreate the mirror. To inspect the mirror: ${shellCommand`nats stream info ${mirror}`}`;
 
 interface Mirror {
   /** For the operator: see `copyName`. */
@@ -108,14 +113,14 @@ async function whyStuck(api: JetStreamApi, earlier: StreamInfo, mirror: Mirror):
   const hint = createAgainHint(config.name);
   if (state.last_seq > origin.state.last_seq) {
     return {
-      text: `its mirror "${mirror.name}" is ahead of it, and skips messages up to sequence ${state.last_seq}`,
+      text: `mirror "${mirror.name}" is ahead of its origin and will skip messages up to sequence ${state.last_seq}`,
       hint,
     };
   }
   // Seen on 2.10.26, where a mirror goes back when it meets an origin that was created again.
   if (state.messages > 0 && state.messages > state.last_seq - state.first_seq + 1)
     return {
-      text: `its mirror "${mirror.name}" counts more messages than sequences, so the server has damaged it`,
+      text: `mirror "${mirror.name}" is corrupt: its message count exceeds its sequence range`,
       hint,
     };
   if (!versionRules(mirror.api.serverVersion).mirrorTestsExpectations) return undefined;
@@ -128,7 +133,7 @@ async function whyStuck(api: JetStreamApi, earlier: StreamInfo, mirror: Mirror):
   const header = next && (await unmetExpectation(mirror.api, mirror.info, next));
   if (!header) return undefined;
   return {
-    text: `its mirror "${mirror.name}" has stopped at message ${next.seq}, which has ${header}`,
+    text: `mirror "${mirror.name}" is stuck at message ${next.seq}, which has ${header}`,
     hint: "Upgrade the mirror's servers to 2.11.5 or newer.",
   };
 }
@@ -160,7 +165,7 @@ export function checkOvertaken(before: StreamInfo, now: StreamInfo, copies: read
     state.last_seq <= now.state.last_seq &&
     Date.parse(state.last_ts) < Math.max(Date.parse(before.state.last_ts), Date.parse(before.created));
   const faults = copies.filter(wasAhead).map(({ config: { name }, state }) => ({
-    text: `its mirror "${name}" was ahead of it, and has skipped the writes up to sequence ${state.last_seq}`,
+    text: `mirror "${name}" was ahead of its origin and skipped the restored messages up to sequence ${state.last_seq}`,
     hint: createAgainHint(name),
   }));
   return { faults };

@@ -41,8 +41,8 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
   const { name } = config;
   if (config.discard !== "new") return {};
   const fault = (limit: string, what: string): Partial<Findings> => {
-    const hint = `Let its consumers or its max_age make room, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
-    return { faults: [{ text: `"${name}" has reached ${limit}, and refuses new messages${what}`, hint }] };
+    const hint = `Wait for consumers or max_age to free up space, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
+    return { faults: [{ text: `"${name}" has reached ${limit} and rejects new messages${what}`, hint }] };
   };
   // A stream that has grown was not full, whatever its messages' usual size suggests.
   const wasFull = fullLimit(before.info.config, before.info.state) && state.bytes <= before.info.state.bytes;
@@ -51,7 +51,7 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
   // With one message for each subject, to refuse a second one is what the stream is for.
   if (!config.discard_new_per_subject || config.max_msgs_per_subject === 1) return {};
   const filled = (now.fullSubjects ?? Number.NaN) - (before.fullSubjects ?? Number.NaN);
-  if (Number.isNaN(filled)) return { notes: [`it is unknown whether all subjects of "${name}" take messages`] };
+  if (Number.isNaN(filled)) return { notes: [`cannot check whether all subjects of "${name}" accept new messages`] };
   return filled > 0 ? fault("max_msgs_per_subject", ` on ${countText(filled, "subject")}`) : {};
 }
 
@@ -62,7 +62,7 @@ export function checkAppended(before: Room, { info: { config, state }, fullSubje
     fullSubjects > (before.fullSubjects ?? 0) && config.max_msgs_per_subject !== 1 && !config.discard_new_per_subject;
   const limit = (config.discard !== "new" && fullLimit(config, state)) || (hasFilledSubject && "max_msgs_per_subject");
   if (!limit) return {};
-  const text = `"${config.name}" has reached ${limit}, so each new message removes a live one before any old one`;
+  const text = `"${config.name}" has reached ${limit}, so new messages will evict current messages before the older restored messages`;
   const hint = `Raise ${limit}: ${shellCommand`nats stream edit ${config.name}`}`;
   return removesAcknowledged(config) ? { faults: [{ text, hint }] } : { notes: [text] };
 }
@@ -73,11 +73,14 @@ export function checkAccount(
   now: AccountInfo | undefined,
   { config, state }: StreamInfo,
 ): Partial<Findings> {
-  if (!before || !now) return { notes: ["it is unknown whether the account has room for new messages"] };
+  if (!before || !now) return { notes: ["cannot check whether the account has enough storage for new messages"] };
   const usual = state.bytes / Math.max(1, state.messages);
   if (!(freeBytes(now, config) < Math.min(usual, freeBytes(before, config)))) return {};
-  const text = "the account is full, so its streams refuse new messages, and its copies stop";
-  return { faults: [{ text, hint: "Make room, or raise the account's limit: nats account info" }] };
+  const text =
+    "the account has reached its storage limit, so its streams reject new messages and its mirrors and sources stop copying";
+  return {
+    faults: [{ text, hint: "Free up storage or raise the account's limit. To check usage: nats account info" }],
+  };
 }
 
 /** `areKeys`: a key's new value is meant to replace its old one. */
@@ -110,12 +113,12 @@ export function checkRemoved(
   // The workers of a queue remove messages too, so the traffic of other publishers proves nothing.
   const isQueue = removesAcknowledged(config);
   if (isQueue && !dropsOfSubject && !passedWith(messages ?? arrived)) {
-    return { notes: [`it is unknown whether "${name}" has reached ${limit} for a moment, and has dropped messages`] };
+    return { notes: [`cannot tell whether "${name}" briefly reached ${limit} and dropped messages`] };
   }
   const text = isQueue
-    ? `"${name}" may have reached ${limit}, and then has removed messages to make room`
-    : `"${name}" has reached ${limit}, and has removed messages to make room`;
+    ? `"${name}" may have reached ${limit} and evicted messages`
+    : `"${name}" reached ${limit} and evicted messages`;
   const time = String(before.info.ts ?? was.last_ts);
-  const hint = `If it needs them, raise ${limit}. Those that a backup has then come back with: ${shellCommand`relight undo ${name} --at ${time}`}`;
+  const hint = `If you need the evicted messages, raise ${limit} and restore any that were backed up: ${shellCommand`relight undo ${name} --at ${time}`}`;
   return { faults: [{ text, hint }] };
 }

@@ -37,7 +37,7 @@ export async function checkSender(
 ): Promise<Partial<Findings>> {
   const askedAt = clockOf(context).now();
   const info = await api.findStream(config.name).catch(ignoring());
-  const unknown = { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
+  const unknown = { notes: [`cannot check whether "${config.name}" republished messages during the restore`] };
   if (!info) return unknown;
   // By the sender's clock. Servers before 2.10 tell no time.
   const told = Date.parse(String(info.ts));
@@ -50,8 +50,8 @@ export async function checkSender(
   const { after, last } = range;
   const hasSent = await hasRepublished(api, info, range, restored.subjects ?? []).catch(ignoring());
   if (!hasSent) return hasSent === undefined ? unknown : {};
-  const text = `"${restored.name}" lacks what "${config.name}" has republished while it was blocked`;
-  const hint = `Look for those in "${config.name}", among the sequences ${after + 1} to ${last}. Some of them may have arrived.`;
+  const text = `"${restored.name}" was blocked and missed messages that "${config.name}" republished`;
+  const hint = `Check sequences ${after + 1} to ${last} of "${config.name}" for the missed messages. Some messages in that range may have arrived.`;
   return { faults: [{ text, hint }] };
 }
 
@@ -68,7 +68,10 @@ export async function checkSendersSince(
   const swapped = { restored: opened.config, blocked: { from: since, until: clockOf(context).now() } };
   const streams = (await api.streams().catch(ignoring()))?.streams;
   if (!streams)
-    return { faults: [], notes: ["it is unknown whether other streams republish into it: they cannot be listed"] };
+    return {
+      faults: [],
+      notes: ["cannot check whether other streams republish to this stream: failed to list streams"],
+    };
   const senders = republishingInto(opened, streams).map(({ config }) => ({ config, after: undefined }));
   return joinFindings(await Promise.all(senders.map((one) => checkSender(context, api, one, swapped))));
 }

@@ -23,7 +23,7 @@ describe("the surroundings of a stream", () => {
   it("may fill an interest stream with limits, which keeps its messages for a copy", () => {
     const copy = { config: { name: "COPY", mirror: { name: "S" } } } as unknown as StreamInfo;
     const config: StreamConfig = { name: "S", retention: "interest", max_msgs: 100 };
-    assert.match(keptForCopiesWarnings(config, [copy]).join(), /max_msgs may remove unread messages/);
+    assert.match(keptForCopiesWarnings(config, [copy]).join(), /max_msgs may evict unread messages/);
     assert.deepEqual(
       [keptForCopiesWarnings(config, []), keptForCopiesWarnings({ ...config, max_msgs: -1 }, [copy])],
       [[], []],
@@ -35,6 +35,6 @@ describe("the surroundings of a stream", () => {
     const after = { plan: { stream: "S" } as RestorePlan, info, patience: { leftMs: 0 } };
     const { faults, notes } = await checkSurroundings({}, api, await noteSurroundings(api, info, undefined), after);
     assert.deepEqual(faults, []);
-    assert.match(notes.join(), /unknown whether other streams copy/);
+    assert.match(notes.join(), /cannot check whether other streams copy/);
   });
 });

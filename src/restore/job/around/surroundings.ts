@@ -68,7 +68,7 @@ export async function checkSurroundings(
   const roomOf = async (other: Room): Promise<Partial<Findings>> => {
     const { name } = other.info.config;
     const found = await api.findStream(name).catch(ignoring());
-    if (!found) return { notes: [`it is unknown whether "${name}" takes messages`] };
+    if (!found) return { notes: [`cannot check whether "${name}" accepts new messages`] };
     const now = await readRoom(api, found);
     const areKeys = plan.keys !== undefined;
     const hasPublished = areKeys || plan.merge?.way === "append";
@@ -90,7 +90,9 @@ export async function checkSurroundings(
       : []),
     plan.merge?.way === "append" ? checkAppended(before.own, own) : {},
     checkRoom(before.own, own),
-    before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
+    before.copies
+      ? {}
+      : { notes: ["cannot check whether other streams copy from this stream: failed to list streams"] },
     await checkCopies(context, api, info, copies, patience),
     plan.action === "replace" ? { faults: staleReadFaults(plan.stream, copies, plan.expected.lastSequence) } : {},
     plan.keys ? checkOvertaken(before.own.info, info, copies) : {},
@@ -104,8 +106,7 @@ const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "repl
 async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: RestorePlan): Promise<Partial<Findings>> {
   if (before.consumers?.length === 0) return {};
   const now = await api.consumers(plan.stream).catch(ignoring());
-  if (!before.consumers || !now)
-    return { notes: ["it is unknown whether its consumers are all there: they cannot be listed"] };
+  if (!before.consumers || !now) return { notes: ["cannot check for missing consumers: failed to list consumers"] };
   const there = new Set([...now.consumers.map(({ name }) => name), ...now.missing]);
   // A consumer that nobody uses may expire at any time.
   const hadToStay = (one: ConsumerInfo): boolean =>
@@ -122,17 +123,17 @@ async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: Res
   const silent = now.missing.map((name) => ({ name }));
   return {
     faults: lost.map(({ name }) => ({
-      text: `consumer "${name}" is gone`,
-      hint: "Restart its application, or create it again. The safety backup has its position.",
+      text: `consumer "${name}" no longer exists`,
+      hint: "Restart the consumer's application, or recreate the consumer. Its last position is in the safety backup.",
     })),
     notes: [
-      ...(planned.length > 0
-        ? [`${consumerNames(planned)}: not in the backup, and so deleted with the old stream`]
-        : []),
+      ...(planned.length > 0 ? [`deleted ${consumerNames(planned)} with the old stream (not in the backup)`] : []),
       ...(ephemeral.length > 0
-        ? [`ephemeral ${consumerNames(ephemeral)}: gone; restart a client that has not ended that itself`]
+        ? [
+            `ephemeral ${consumerNames(ephemeral)} disappeared. Restart any client that did not unsubscribe intentionally`,
+          ]
         : []),
-      ...(silent.length > 0 ? [`${consumerNames(silent)}: no answer yet, so the state is unknown`] : []),
+      ...(silent.length > 0 ? [`${consumerNames(silent)} did not respond yet (state unknown)`] : []),
     ],
   };
 }

@@ -36,7 +36,7 @@ export function compareConsumers(
   silent: readonly string[],
   firstSequence = 0,
 ): readonly Deviation[] {
-  const deviations = silent.map((name) => about(name, "consumer-silent", "does not answer"));
+  const deviations = silent.map((name) => about(name, "consumer-silent", "did not respond"));
   const others = new Map(found.map((one) => [one.name, one]));
   for (const { name, position: was } of expected) {
     const is = others.get(name);
@@ -45,7 +45,7 @@ export function compareConsumers(
     if (was && is?.position && !skipsOnlyGone(was, is.position, firstSequence - 1))
       deviations.push(...comparePositions(name, was, is.position));
   }
-  for (const name of others.keys()) deviations.push(about(name, "consumer-added", "was not there before"));
+  for (const name of others.keys()) deviations.push(about(name, "consumer-added", "did not exist before"));
   return deviations;
 }
 
@@ -61,15 +61,15 @@ function comparePositions(name: string, expected: ConsumerPosition, is: Consumer
   if (is.delivered === was.delivered && is.ackFloor === was.ackFloor && waiting === waited) return [];
   const isAtFloor = is.delivered === was.ackFloor && is.ackFloor === was.ackFloor && waiting === 0;
   if (isAtFloor && was.unacknowledged !== undefined) {
-    const again = `${countText(waited, "message")} delivered again`;
-    return [about(name, "consumer-at-floor", `resumes at its acknowledgement floor: ${again}`)];
+    const again = `${countText(waited, "message")} will be redelivered`;
+    return [about(name, "consumer-at-floor", `will resume from its ack floor, so ${again}`)];
   }
   const changes = [`delivered ${was.delivered} → ${is.delivered}`, `ack floor ${was.ackFloor} → ${is.ackFloor}`];
   if (waiting !== waited) changes.push(`unacknowledged ${waited} → ${waiting}`);
-  const where = `where it was (${changes.join(", ")})`;
+  const where = `its previous position (${changes.join(", ")})`;
   const hasLostAcks = is.delivered === was.delivered && waiting > waited;
   return is.ackFloor < was.ackFloor || is.delivered < was.delivered || hasLostAcks
-    ? [about(name, "consumer-behind", `is behind ${where}; some messages will be delivered again`)]
+    ? [about(name, "consumer-behind", `is behind ${where}, so some messages will be redelivered`)]
     : [about(name, "consumer-ahead", `is ahead of ${where}`)];
 }
 

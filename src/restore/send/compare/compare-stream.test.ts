@@ -100,7 +100,7 @@ describe("the comparison of a restored stream", () => {
       "consumer-added": "ignore",
     });
     assert.deepEqual(differences, ['consumer "c" does not answer']);
-    assert.match(notes.join("\n"), /^1 of 2 messages were removed: .*$/);
+    assert.match(notes.join("\n"), /^1 of 2 messages were removed by .*$/);
     assert.equal(judgeDeviations(deviations).differences.length, 3);
   });
 });

@@ -54,10 +54,13 @@ function compareCounters(expected: ExpectedCounters, state: StreamInfo["state"])
   const { messages, firstSequence = state.first_seq, lastSequence = 0 } = expected;
   const deviations = messages ? compareCount(messages, state.messages) : [];
   if (state.last_seq < lastSequence) {
-    deviations.push({ code: "ends-earlier", text: `the last sequence is ${state.last_seq}, but was ${lastSequence}` });
+    deviations.push({
+      code: "ends-earlier",
+      text: `expected last sequence ${lastSequence} but found ${state.last_seq}`,
+    });
   }
   if (state.messages > 0 && state.messages === messages?.backedUp && state.first_seq !== firstSequence) {
-    const text = `the first sequence is ${state.first_seq}, but was ${firstSequence}`;
+    const text = `expected first sequence ${firstSequence} but found ${state.first_seq}`;
     deviations.push({ code: "begins-elsewhere", text });
   }
   return deviations;
@@ -67,10 +70,10 @@ function compareCount(expected: NonNullable<ExpectedCounters["messages"]>, count
   const { backedUp, fewest, most = Number.POSITIVE_INFINITY } = expected;
   const text = `the stream has ${count} messages, but the archive has ${backedUp}`;
   if (count < fewest) return [{ code: "fewer-messages", text }];
-  if (count > most) return [{ code: "more-messages", text: `${text}: deleted messages came back` }];
+  if (count > most) return [{ code: "more-messages", text: `${text} (deleted messages reappeared)` }];
   if (count >= backedUp) return [];
-  const reasons = "by max_age, limits or a TTL, or because they were acknowledged";
-  return [{ code: "removed-messages", text: `${backedUp - count} of ${backedUp} messages were removed: ${reasons}` }];
+  const reasons = "by max_age, stream limits, TTLs or acknowledgements";
+  return [{ code: "removed-messages", text: `${backedUp - count} of ${backedUp} messages were removed ${reasons}` }];
 }
 
 function compareMessages(expected: Outline, found: Outline | undefined): readonly Deviation[] {
@@ -81,7 +84,7 @@ function compareMessages(expected: Outline, found: Outline | undefined): readonl
 function compareConfig({ values, only }: ExpectedConfig, found: StreamConfig): readonly Deviation[] {
   const fields = differingFields(comparable(values), comparable(found)).filter((one) => only?.includes(one) ?? true);
   if (fields.length === 0) return [];
-  const text = `its configuration differs: ${describeFields(fields, values, found).join("; ")}`;
+  const text = `the stream configuration differs: ${describeFields(fields, values, found).join("; ")}`;
   return [{ code: "configuration", text }];
 }
 

@@ -25,7 +25,7 @@ export function setCopyStarts(
   before: readonly LiveCopy[],
 ): Promise<string[]> {
   const failed = ({ stream, startSequence }: PlannedCopy, why: string): string =>
-    `"${stream}" may copy everything again, because its source could not get opt_start_seq ${startSequence}: ${why}`;
+    `"${stream}" may re-copy all messages: failed to set opt_start_seq ${startSequence} on its source: ${why}`;
   const starting = copies.filter(({ startSequence }) => startSequence !== undefined);
   return eachStream({ api, before }, starting, failed, (home, info, own) =>
     setStarts(home, info, own, (copy) => copy.startSequence),
@@ -44,7 +44,7 @@ export async function wakeCopies(
   before: readonly LiveCopy[],
 ): Promise<string[]> {
   const failed = ({ stream }: PlannedCopy, why: string): string =>
-    `"${stream}" may take 2 minutes to continue, because it could not be reconnected: ${why}`;
+    `"${stream}" may take 2 minutes to resume copying, because it was not reconnected: ${why}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
   const left: string[] = [];
   const notes = await eachStream({ api, before }, waking, failed, async (home, info, own) => {
@@ -52,7 +52,7 @@ export async function wakeCopies(
     const [first] = own as [PlannedCopy];
     const live = before.find((one) => isOwn(first, one));
     if (live && mayRepeat(live, api.serverVersion, Date.parse(info.ts ?? "") - Date.parse(live.info.ts ?? "")))
-      left.push(failed(first, "its server's version might then copy messages twice"));
+      left.push(failed(first, "reconnecting can cause duplicates on this server version"));
     else await reconnectSources(home, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
   });
   return [...notes, ...left, ...(await takeStartsBack(uncancelled(context), api, copies, before))];
@@ -84,7 +84,7 @@ async function takeStartsBack(
     return waiting.size === 0;
   });
   const stays = ({ stream, startSequence }: PlannedCopy): string =>
-    `a source of "${stream}" keeps opt_start_seq ${startSequence}: remove that once it has copied a new message`;
+    `a source of "${stream}" still has opt_start_seq ${startSequence}. Remove the setting once the stream has copied a new message`;
   const done = all.filter((copy) => !waiting.has(copy));
   const startOf = (copy: PlannedCopy): unknown => before.find((one) => isOwn(copy, one))?.source.opt_start_seq;
   return [

@@ -102,7 +102,7 @@ export class RemovedHeaders {
     return [...this.#messages].map(
       ([name, messages]) =>
         `${messages} ${messages === 1 ? "message" : "messages"} restored without the header ${name}, ` +
-        "because the server would act on it again",
+        "because the server would process the header again",
     );
   }
 }

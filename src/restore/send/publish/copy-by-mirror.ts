@@ -63,7 +63,7 @@ export async function copyByMirror(context: Context, session: Session, request: 
         since = clock.monotonic();
       }
       if (clock.monotonic() - since > stuckMs) {
-        const message = `restore of "${config.name}": the server stopped copying at sequence ${state.last_seq}`;
+        const message = `failed to restore "${config.name}": the server stopped copying at sequence ${state.last_seq}`;
         throw new RelightError("RESTORE_FAILED", message, { context: { stream: config.name } });
       }
       await pause(uncancelled(context), 50);
@@ -83,7 +83,7 @@ async function restoreFiles(
   // A push consumer would deliver from the temporary stream too.
   const leaveOutConsumers = (await source.consumers(signal)).map(({ name }) => ({
     name,
-    reason: "it is created afterwards",
+    reason: "created after the stream is restored",
   }));
   const created = new Date(clockOf({ clock }).now()).toISOString();
   const encoding = { format: "v1", config, created, cut, watch, signal, consumerEdit: { leaveOutConsumers } } as const;

@@ -179,19 +179,21 @@ export class MessagePublisher {
     this.#bytes -= this.#sizes.get(sequence) ?? 0;
     this.#sizes.delete(sequence);
     if (data === undefined) {
-      this.#refuse(`no stream accepts the message for sequence ${sequence}`);
+      this.#refuse(`no stream accepted message ${sequence}`);
     } else {
       try {
         const ack = parseAck(Buffer.from(data).toString("utf8")) as Ack;
-        if (ack.error) this.#refuse(`message ${sequence} was refused: ${ack.error.description}`);
+        if (ack.error) this.#refuse(`message ${sequence} was rejected: ${ack.error.description}`);
         else if (ack.duplicate) this.#refuse(`message ${sequence} was rejected as a duplicate of ${ack.seq}`);
         else if (ack.stream !== stream || ack.seq !== sequence) {
           const where = `sequence ${ack.seq} of "${ack.stream}"`;
-          this.#refuse(`message ${sequence} was stored as ${where}: another client publishes to the stream`);
+          this.#refuse(`message ${sequence} was stored as ${where}, so another client is publishing to the stream`);
         }
       } catch (error) {
         this.#fail(
-          new RelightError("RESTORE_FAILED", `"${stream}": an acknowledgement is not valid JSON`, { cause: error }),
+          new RelightError("RESTORE_FAILED", `invalid JSON in a publish acknowledgement from "${stream}"`, {
+            cause: error,
+          }),
         );
       }
     }
@@ -200,7 +202,7 @@ export class MessagePublisher {
 
   #refuse(reason: string): void {
     const { stream } = this.#options;
-    this.#fail(new RelightError("RESTORE_FAILED", `restore of "${stream}": ${reason}`, { context: { stream } }));
+    this.#fail(new RelightError("RESTORE_FAILED", `failed to restore "${stream}": ${reason}`, { context: { stream } }));
   }
 
   #fail(error: unknown): void {
@@ -224,7 +226,7 @@ export class MessagePublisher {
       if (condition()) return;
       if (this.#nc.isClosed()) throw this.#lost();
       if (this.#silent && this.#sizes.size > 0) {
-        throw new RelightError("TIMEOUT", `restore of "${stream}": the server stopped accepting messages`);
+        throw new RelightError("TIMEOUT", `failed to restore "${stream}": the server stopped accepting messages`);
       }
       const woken = Promise.withResolvers<void>();
       this.#wake = woken.resolve;

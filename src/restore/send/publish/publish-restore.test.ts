@@ -115,7 +115,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       for (const sequence of [500, 501, 502, 700, 1_003, 1_004]) await deleteMessage(story.nc, "ALL", sequence, false);
       const { now, result } = await comesBack("ALL");
       assert.equal(now.info.state.last_seq, 1_004);
-      const said = mirrors ? /copies the messages with their sequences and times/ : /get the time of the restore/;
+      const said = mirrors ? /timestamps are preserved/ : /get new timestamps/;
       assert.ok(
         result.plan.warnings.some((warning) => said.test(warning)),
         result.plan.warnings.join("\n"),
@@ -145,7 +145,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       }
       await answer(story.nc, await fetchMessages(story.nc, "READ", "begun", 20), "+ACK");
       const { result } = await comesBack("READ", { ...times, ...madeAnew });
-      assert.ok(result.plan.warnings.some((warning) => /start after their acknowledgement floor/.test(warning)));
+      assert.ok(result.plan.warnings.some((warning) => /resume after their ack floor/.test(warning)));
       const [next] = await fetchMessages(story.nc, "READ", "begun", 1);
       const [first] = await fetchMessages(story.nc, "READ", "begins", 1);
       assert.deepEqual([next?.sequence, first?.sequence], [21, 1]);

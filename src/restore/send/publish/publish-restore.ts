@@ -53,7 +53,7 @@ export async function publishRestore(
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
     const notes = await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
     if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
-    const published = `the messages were published again, and have the time of the restore: ${refused}`;
+    const published = `messages were republished with new timestamps because ${refused}`;
     return [...(refused === undefined ? [] : [published]), ...removed.notes(), ...notes];
   } catch (error) {
     await removeInterim(session, config.name, id);
@@ -104,7 +104,7 @@ async function copy(
   });
   if (!refusal) return { removed: left };
   return {
-    refused: `there was no room for a temporary file stream (${refusal.message})`,
+    refused: `there was no capacity for a temporary file stream (${refusal.message})`,
     removed: new RemovedHeaders(),
   };
 }
@@ -219,7 +219,7 @@ function failed(stream: string, error: unknown): unknown {
       context: { stream },
     });
   }
-  return new RelightError("RESTORE_FAILED", `restore of "${stream}": ${error.message}`, {
+  return new RelightError("RESTORE_FAILED", `failed to restore "${stream}": ${error.message}`, {
     cause: error,
     context: { ...error.context, stream },
   });

@@ -61,7 +61,9 @@ export async function recreateConsumers(
 export function overtakenNotes(names: readonly string[]): string[] {
   if (names.length === 0) return [];
   const which = consumerNames(names.map((name) => ({ name })));
-  return [`a client or an election reset ${which} during the restore; more messages than counted may arrive twice`];
+  return [
+    `a client or a leader election reset ${which} during the restore, so there may be more duplicates than estimated`,
+  ];
 }
 
 /** A controller may be quicker each time. */

@@ -69,11 +69,13 @@ export class AwaitedOrigins {
     const silentMs = clockOf(this.#context).monotonic() - watched.heardAt;
     const hasEnded = watched.state === "failed" || watched.state === "done";
     if (hasEnded && (watched.hasSpoken || silentMs >= Math.min(restartMs, waitMs))) {
-      throw new RelightError("ORIGIN_NOT_RESTORED", `shard ${shard} could not restore its origin ${key}`, { context });
+      throw new RelightError("ORIGIN_NOT_RESTORED", `shard ${shard} failed to restore origin stream ${key}`, {
+        context,
+      });
     }
     if (silentMs >= waitMs) {
-      const what = watched.state ? "has given no sign of life" : "has not begun";
-      const message = `it waits for its origin ${key}, but shard ${shard} ${what} in ${durationWords(waitMs)}`;
+      const what = watched.state ? "has not responded" : "has not started";
+      const message = `timed out waiting for origin stream ${key}: shard ${shard} ${what} in ${durationWords(waitMs)}`;
       throw new RelightError("SHARD_SILENT", message, { context });
     }
     if (!watched.isTold) this.#context.onEvent?.({ kind: "awaits", origin: key, shard });

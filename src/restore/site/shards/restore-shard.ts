@@ -180,13 +180,9 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     this.#writer = undefined;
     const unfinished = await this.#others();
     if (unfinished) return { ...end, unfinished };
-    throw new RelightError(
-      "LOCKED",
-      "the other shards have begun this restore anew, and share the streams differently",
-      {
-        hint: "Run this shard again with the same command.",
-      },
-    );
+    throw new RelightError("LOCKED", "the other shards restarted this restore with a different assignment of streams", {
+      hint: "Rerun this shard with the same command.",
+    });
   }
 
   /** Undefined if a newer plan has taken the place of this one before it had ended. */
@@ -214,7 +210,7 @@ const isUnwritable = (error: RelightError): boolean =>
   (error.cause as NodeJS.ErrnoException | undefined)?.code === "EROFS" || isRefusal(error);
 
 const readOnly = ({ store }: Repository, cause?: RelightError): RelightError =>
-  new RelightError("USAGE", `shards keep their plan in ${store.address}, which cannot be written`, {
+  new RelightError("USAGE", `cannot write the plan for a sharded restore to ${store.address}`, {
     cause,
-    hint: `Allow writing to its folder restores/, or restore without ${Flag.shard}.`,
+    hint: `Grant write access to restores/ in the repository, or restore without ${Flag.shard}.`,
   });

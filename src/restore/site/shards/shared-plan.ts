@@ -143,9 +143,9 @@ async function storePlan(
 const readOfPlan = (repository: Repository, name: string): Promise<unknown> =>
   repository.readNote(name).catch((cause: unknown) => {
     if (!isDamage(cause)) throw cause;
-    throw new RelightError("REPOSITORY_DAMAGED", `the plan of this restore cannot be read: ${cause.message}`, {
+    throw new RelightError("REPOSITORY_DAMAGED", `failed to read the restore plan: ${cause.message}`, {
       cause,
-      hint: `This does not affect the backups. Run all shards again with a new ${Flag.restoreId}, and with ${Flag.ifExists} merge.`,
+      hint: `Backups are not affected. Rerun all shards with a new ${Flag.restoreId} and ${Flag.ifExists} merge.`,
     });
   });
 
