@@ -13,11 +13,12 @@ import { dryRunOption, jsonOption, progressOption } from "../options/shared-opti
 import { typedOptions } from "../options/typed-options.ts";
 import type { ForgetReport } from "../output/forget-report.ts";
 import { printMessage, printSummary, printText } from "../output/print-text.ts";
+import { renderPruneResult } from "../output/prune-report.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { printSiteHeading } from "../output/site-notices.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
-import { type PruneFlags, printPruneProblems, pruneFlagKeys, renderPruneResult, runPrune } from "./prune.ts";
+import { type PruneFlags, printPruneProblems, pruneFlagKeys, runPrune } from "./prune.ts";
 
 type Flags = ForgetFlags & PruneFlags & { readonly prune?: boolean };
 
@@ -37,18 +38,16 @@ export function registerForget(parent: Command): void {
         ...previous,
         timeIn(name) ? snapshotName(name) : name,
       ])
-      .summary("delete backups by a policy, or by snapshot ids")
+      .summary("delete snapshots by retention policy or by ID")
       .description(
-        "Deletes the named snapshots, or the backups that match no --keep option. A stream with its own retention in the\n" +
-          "configuration also keeps what that retention keeps, unless --stream names it. Without --keep options, --stream and\n" +
-          "--dry-run use the configured policy. The last backup of every stream stays, even if the stream no longer exists.",
+        "Deletes the specified snapshots, or all backups that match no --keep option. Per-stream retention rules in the\n" +
+          "configuration file still apply, unless you select the stream with --stream. Without --keep options, --stream and\n" +
+          "--dry-run use the configured policy. The latest backup of each stream is always kept, even for deleted streams.",
       ),
-  ).addOption(
-    flagOption("stream", "only the backups of this stream: NAME, ACCOUNT/NAME or a pattern; may be repeated"),
-  );
+  ).addOption(flagOption("stream", "only consider this stream: NAME, ACCOUNT/NAME or a pattern (repeatable)"));
   addFlags(command, ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"]);
   addFlags(command, ["keepWithin", "keepMoments", "prune", ...pruneFlagKeys])
-    .addOption(dryRunOption("say what would be deleted; change nothing"))
+    .addOption(dryRunOption("show what would be deleted without deleting anything"))
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText(
@@ -80,14 +79,14 @@ export function registerForget(parent: Command): void {
 
 function checkPruneFlags(command: Command, { prune }: Flags): void {
   const typed = pruneFlagKeys.find((key) => command.getOptionValueSource(key) === "cli");
-  if (typed && !prune) throw new RelightError("USAGE", `${Flag[typed]} needs ${Flag.prune}`);
+  if (typed && !prune) throw new RelightError("USAGE", `${Flag[typed]} requires ${Flag.prune}`);
 }
 
 function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcome, ForgetEvent> {
   return {
     eventText: async (event) => {
       if ("keepsMs" in event)
-        return printMessage(`Keeping all snapshots of the last ${durationWords(event.keepsMs)}.\n`);
+        return printMessage(`Keeping all snapshots from the last ${durationWords(event.keepsMs)}.\n`);
       const { renderForgetReport } = await import("../output/forget-report.ts");
       const reports = event.reports.filter(({ snapshots }) => snapshots.length > 0);
       for (const [index, report] of reports.entries()) {
@@ -98,7 +97,8 @@ function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcom
     },
     text: ({ pruned }) => {
       if (pruned) printText(renderPruneResult(pruned));
-      if (dryRun) printText(prune ? "Nothing was changed, and prune was skipped.\n" : "Nothing was changed.\n");
+      if (dryRun)
+        printText(prune ? "Dry run: nothing was changed. Prune was skipped.\n" : "Dry run: nothing was changed.\n");
     },
     json: ({ reports, pruned }, exitCode) => {
       const streams = reports.flatMap(({ site, streams = [] }) =>
@@ -132,7 +132,7 @@ async function explainKeepWithin(
   const typed = typedOptions().findLast(({ option }) => option.long === Flag.keepWithin)?.value ?? "";
   const slip = ambiguousUnit(typed);
   if (slip?.unit !== "m") return void onEvent({ keepsMs: ms });
-  const warning = `warning: ${Flag.keepWithin} ${typed} means ${durationWords(ms)}, as m is minutes and not months; ${slip.advice}`;
+  const warning = `warning: ${Flag.keepWithin} ${typed} means ${durationWords(ms)} (m is minutes, not months); ${slip.advice}`;
   if (dryRun || json || !process.stdin.isTTY || !process.stderr.isTTY) {
     printMessage(`${warning}\n`);
     return;

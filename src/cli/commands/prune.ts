@@ -1,16 +1,15 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
-import { type PackCount, sumOf, type TrimResult } from "../../repository/retention/trim-result.ts";
+import { sumOf } from "../../repository/retention/trim-result.ts";
 import { pruneJson } from "../../results/retention-json.ts";
-import { countText, formatBytes } from "../../text/text.ts";
 import { addFlags } from "../options/flag-option.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { printSummary, printText, printWarning, reportError } from "../output/print-text.ts";
+import { renderPruneResult } from "../output/prune-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 
@@ -26,15 +25,15 @@ export function registerPrune(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("prune")
-      .summary("delete data that no snapshot needs, in two steps")
+      .summary("delete unreferenced data from the repository")
       .description(
-        "Deletes data that no snapshot needs. A running backup may still use that data, so the first prune only\n" +
-          "marks it. A prune after the grace period deletes it. With retention per stream, prune also rewrites the packs\n" +
-          "that are only partly used.",
+        "Deletes data that no snapshot references. A running backup may still use that data, so the first prune only\n" +
+          "marks it for deletion. A later prune deletes it once the grace period has passed. With per-stream retention,\n" +
+          "prune also repacks partially used packs.",
       ),
   );
   addFlags(command, pruneFlagKeys)
-    .addOption(dryRunOption("say what would be deleted; change nothing"))
+    .addOption(dryRunOption("show what would be deleted without deleting anything"))
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText("after", examples("prune -r /backups/nats", "prune -r /backups/nats --dry-run"));
@@ -43,7 +42,7 @@ export function registerPrune(parent: Command): void {
       call: async (context) => await runPrune(context, (await openSites(flags)).sites, flags),
       exitCode: ({ lockFailure }) => lockFailure?.exitCode ?? ExitCode.ok,
       renderer: {
-        text: (result) => printText(renderPruneResult(result)),
+        text: (result) => printText(renderPruneResult(result, flags.dryRun)),
         json: (result, exitCode) =>
           printSummary("prune", exitCode, { dry_run: flags.dryRun ?? false, ...pruneJson(result) }),
         remarks: printPruneProblems,
@@ -83,34 +82,6 @@ function combineSteps(first: PruneResult, second: PruneResult): PruneResult {
     };
   const deleted = sumOf([first.deleted, second.deleted]);
   return { ...second, deleted, trimmed, renewedLocks: first.renewedLocks + second.renewedLocks };
-}
-
-const size = ({ packs, bytes }: PackCount): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
-
-export function renderPruneResult({ kept, deleted, noted, locked, trimmed, renewedLocks }: PruneResult): string {
-  return [
-    `Needed: ${size(kept)}\nDeleted: ${size(deleted)}\nNot needed, and deleted by a later prune: ${size(noted)}\n`,
-    locked.packs > 0
-      ? `The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`
-      : "",
-    trimmed ? renderTrimResult(trimmed) : "",
-    trimmed ? `Total freed: ${formatBytes(deleted.bytes + trimmed.freed.bytes)}\n` : "",
-    renewedLocks > 0 ? `Locks renewed: ${countText(renewedLocks, "object")}\n` : "",
-  ].join("");
-}
-
-function renderTrimResult({ freed, pending, locked, deferred, writtenBytes }: TrimResult): string {
-  const rows = [
-    ["Freed", freed],
-    ["Freed by a later prune", pending],
-    ["Locked by the store", locked],
-    ["Not rewritten yet", deferred],
-  ] as const;
-  const lines = rows.filter(([, { packs }]) => packs > 0).map(([label, count]) => `  ${label}: ${size(count)}\n`);
-  if (lines.length === 0) return "";
-  const written = writtenBytes > 0 ? `  Rewritten data: ${formatBytes(writtenBytes)}\n` : "";
-  const hint = deferred.packs > 0 ? `   hint: Run prune again, or raise ${Flag.maxRepackSize}.\n` : "";
-  return `Unused data in shared packs:\n${lines.join("")}${written}${hint}`;
 }
 
 export function printPruneProblems({ lockWarning, lockFailure }: PruneResult): void {

@@ -4,14 +4,15 @@ import { renderTable } from "./table.ts";
 
 function describeHold({ streams, until, isExtended }: Hold): string {
   if (!streams || !until) return "manual: all streams, until released";
-  const end = isExtended ? "its restore has finished" : timeText(until);
+  const end = isExtended ? "the restore finishes" : timeText(until);
   return `safety: ${shortCommaList(streams, 3)}, until ${end}`;
 }
 
-export function renderHolds(holds: readonly Hold[]): string {
+export function renderHolds(holds: readonly Hold[], width: number): string {
   return renderTable(
     ["Held Snapshot", "Hold"],
     holds.map((hold) => [hold.snapshot, describeHold(hold)]),
+    width,
   );
 }
 

@@ -15,7 +15,7 @@ import { spanText } from "../../time/duration.ts";
 import { renderHolds } from "./holds-report.ts";
 import { printLateShards } from "./late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "./losses.ts";
-import { printMessage, printSummary, printText } from "./print-text.ts";
+import { printMessage, printSummary, printText, terminalWidth } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { printSiteHeading } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
@@ -62,30 +62,36 @@ async function printList(
   store: Store,
 ): Promise<void> {
   printText(renderSnapshots(snapshots, systemClock.now()));
-  if (older > 0)
-    printText(
-      `${countText(older, "older snapshot")} ${older === 1 ? "is" : "are"} not shown. To list all, use ${Flag.all}.\n`,
-    );
+  if (older > 0) printText(`${countText(older, "older snapshot")} not shown. Use ${Flag.all} to list all.\n`);
   const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
-  if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
-  if (holds.length > 0) printText(`\n${renderHolds(holds)}`);
+  if (emptied) printMessage(`No snapshots found. ${suggest(emptied)}\n`);
+  if (holds.length > 0) printText(`\n${renderHolds(holds, listWidth())}`);
   const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));
-  if (log) printText(`\nFollowed changes: ${since} to ${until}.\n\`latest\` and times include them.\n`);
+  if (log)
+    printText(
+      `\nContinuous backup: ${since} to ${until}\nRestoring \`latest\` or a point in time includes this data.\n`,
+    );
   printRestores(restores);
   printUnreleasedLosses(losses);
   for (const id of damaged) {
-    printText(suggest(hintWith`${id} is damaged. Delete it with: ${suggested`relight forget ${id}`}\n`));
+    printText(suggest(hintWith`Snapshot ${id} is damaged. Delete it with: ${suggested`relight forget ${id}`}\n`));
   }
 }
 
-function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
+/** Piped output often ends up in a pager, a ticket or a chat, so it gets the width of a standard terminal. */
+function listWidth(): number {
+  const width = terminalWidth();
+  return Number.isFinite(width) ? width : 80;
+}
+
+export function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
   const hasShards = snapshots.some(({ shard }) => shard);
   const rows = snapshots.map((snapshot) => {
     const { id, shard, finished, streams, messages, addedBytes } = snapshot;
     return [
       id,
       ...(hasShards ? [shard ? shardText(shard) : ""] : []),
-      timeText(finished),
+      finished.slice(0, 19).replace("T", " "),
       `${spanText(now - Date.parse(finished))} ago`,
       groupDigits(messages ?? streams),
       formatBytes(addedBytes),
@@ -95,12 +101,13 @@ function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): str
   const columns = [
     "Snapshot",
     ...(hasShards ? ["Shard"] : []),
-    "Time",
+    // The ID starts with the time too, so this column can make way for the shard.
+    hasShards ? { title: "Time (UTC)", dropOrder: 3 } : "Time (UTC)",
     { title: "Age", dropOrder: 1 },
     snapshots[0]?.messages === undefined ? "Streams" : "Messages",
     { title: "Added", dropOrder: 2 },
   ];
-  return renderTable([...columns, "Notes"], rows);
+  return renderTable([...columns, "Notes"], rows, listWidth());
 }
 
 function renderNotes({ hold, expiredStreams, unexpected, differing, isSetAside }: ListedSnapshot): string {

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { ListedSnapshot } from "../../maintenance/inspect/list-snapshots.ts";
+import { renderSnapshots } from "./snapshots-report.ts";
+
+const plain: ListedSnapshot = {
+  id: "20261218T031506.944Z-70a5b1b0",
+  finished: "2026-12-18T03:15:06.944Z",
+  streams: 1_200,
+  addedBytes: 512_000_000,
+  expiredStreams: 0,
+  unexpected: [],
+  differing: [],
+  isSetAside: false,
+};
+const annotated = { ...plain, expiredStreams: 12, differing: ["APP/ORDERS", "APP/PAYMENTS"] };
+const sharded = { ...annotated, shard: { index: 10, count: 16 }, messages: 123_456_789 };
+
+for (const [name, snapshot] of Object.entries({ plain, annotated, sharded })) {
+  it(`fits ${name} snapshots into 80 columns when piped`, () => {
+    const lines = renderSnapshots([snapshot], Date.parse("2026-12-19T03:00:00Z")).split("\n");
+    assert.ok(lines[2]?.startsWith(`${plain.id}  `));
+    assert.deepEqual(
+      lines.filter((line) => line.length > 80),
+      [],
+    );
+  });
+}
