@@ -106,6 +106,13 @@ export interface Alarm {
 /** Whether it is about a damaged replica. Unlike the cluster's other alarms, it follows from a report. Pure. */
 export const isOfReplica = ({ code }: Pick<Alarm, "code">): boolean => code === "damaged-replica";
 
+/** The operator chose to restore only the tail, and the rest is still in a backup. That is a warning. Pure. */
+export const isTailRestore = ({ code }: Pick<Alarm, "code">): boolean => code === "tail";
+
+/** Joins a stream's name and a finding. Stored findings may start with "it", which the name replaces. Pure. */
+export const streamAlarmText = (key: string, finding: string): string =>
+  finding.startsWith("it ") ? `${key} ${finding.slice("it ".length)}` : `${key}: ${finding}`;
+
 /** Whether only the agent can tell if the alarm still holds. Other readers take its last word. Pure. */
 export const isSeenByAgent = (alarm: Pick<Alarm, "code" | "kind">): boolean =>
   (alarm.kind === "cluster" && !isOfReplica(alarm)) || alarm.kind === "unencrypted";
@@ -129,7 +136,7 @@ export function causedBy(wrong: string, { text, hint }: Failure): Words {
 
 /** Tells the end of an alarm. Its cause is left out, which would read like new trouble. */
 export const overText = ({ text, cause }: Pick<Alarm, "text" | "cause">): string =>
-  `over: ${cause === undefined ? text : text.replace(`. Cause: ${cause}`, "")}`;
+  `Resolved: ${cause === undefined ? text : text.replace(`. Cause: ${cause}`, "")}`;
 
 /** The words of an alarm about work that is overdue. `work`: set in the agent that does the work. */
 export function overdue(
@@ -138,13 +145,12 @@ export function overdue(
   work: { readonly last?: Failure | undefined } | undefined,
 ): Words {
   if (failure) return causedBy(wrong, failure);
-  if (!work) return { text: wrong, hint: "Check that an agent is running, and read its log." };
+  if (!work) return { text: wrong, hint: "Make sure the agent is running, and check its logs." };
   // The failure that has made the work late may have passed a moment ago.
-  if (work.last)
-    return causedBy(wrong, { ...work.last, text: `not known for sure. The last failure was ${work.last.text}` });
+  if (work.last) return causedBy(wrong, { ...work.last, text: `unknown. Last error: ${work.last.text}` });
   return causedBy(wrong, {
-    text: "no agent was running or able to use the repository, or the work takes too long or waits for a restore",
-    hint: "The agent is catching up. If this alarm does not end soon, read its log.",
+    text: "the agent was down, could not access the repository, or was delayed by a slow task or a restore",
+    hint: "The agent is catching up. Check the agent's logs if this alarm persists.",
   });
 }
 

@@ -29,7 +29,7 @@ export function consumerAlarms(
       account,
       stream,
       text: `${key}: ${text}`,
-      hint: `Put the consumer back with \`${undo}\`. If it is no longer ahead and nobody needs those messages, end this alarm with \`${release}\`.`,
+      hint: `Reset the consumer with \`${undo}\`. If the consumer is no longer ahead of the stream and you do not need the skipped messages, clear the alarm with \`${release}\`.`,
       since: at,
       until: null,
     };

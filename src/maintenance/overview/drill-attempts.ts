@@ -32,6 +32,6 @@ export function nextAttempts(facts: RepositoryFacts, streams: readonly string[],
 
 export const unfinishedFailure = ({ stream, at, failure }: DrillAttempt): Failure =>
   failure ?? {
-    text: `the drill of ${stream} that began at ${timeText(at)} did not end`,
-    hint: "If the agent was killed for its use of disk or memory, give it more, or set `space` below `drill`.",
+    text: `the drill of ${stream} started at ${timeText(at)} and did not finish`,
+    hint: "If the agent ran out of memory or disk space, raise its limits or set `drill.space`.",
   };

@@ -35,19 +35,19 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
   const streams = [...new Set(damages.flatMap((one) => one.streams))];
   const objects = damages.map(({ object }) => object);
   if (isRepaired(damages, last)) {
-    const hint = `Keep those snapshots: all else in them restores. To end this alarm, run: ${shellCommand`relight verify --accept-damage`}`;
-    const wrong = `older backups of ${shortNameList(streams)} are damaged, and the last ones are whole`;
+    const hint = `Keep the affected snapshots, because their undamaged data can still be restored. To clear the alarm, run: ${shellCommand`relight verify --accept-damage`}`;
+    const wrong = `older backups of ${shortNameList(streams)} are damaged, but the latest backups are intact`;
     return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
   }
   const [wrong, hint] =
     streams.length > 0
       ? [
-          `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`,
-          "The next backup stores again what the streams still have. See what else to do with: relight verify",
+          `the repository is damaged, and backups of ${shortNameList(streams)} may not be restorable`,
+          "The next backup will re-upload any damaged messages that are still on the server. For repair steps, run: relight verify",
         ]
       : [
           `${countText(damages.length, "object")} in the repository cannot be read${harmless(objects)}`,
-          "See what to do with: relight verify",
+          "For repair steps, run: relight verify",
         ];
   return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
 }
@@ -61,11 +61,12 @@ function overwriteAlarms([first]: readonly Damage[]): readonly Told[] {
 function unavailableAlarm({ code, objects, streams, text, hint }: Unavailable): Told {
   const backups = streams.length > 0 ? `backups of ${shortNameList(streams)}` : "some backups";
   if (code === "OBJECT_ARCHIVED") {
-    const wrong = `the store has archived objects, so ${backups} restore only after a thaw`;
-    const hint = "Keep the repository out of rules that archive objects. Before a restore, run: relight thaw";
+    const wrong = `${backups} are in archive storage and must be thawed before a restore`;
+    const hint =
+      "Exclude the repository from lifecycle rules that archive objects. Before a restore, run: relight thaw";
     return { id: "archived", kind: "archived", ...causedBy(wrong, { text, hint }) };
   }
   const effect = harmless(objects) || `, so ${backups} cannot be read`;
-  const wrong = `the store does not give out ${countText(objects.length, "object")}${effect}`;
+  const wrong = `the storage backend refused to return ${countText(objects.length, "object")}${effect}`;
   return { id: `unreadable ${code}`, kind: "unreadable", ...causedBy(wrong, { text, hint }) };
 }

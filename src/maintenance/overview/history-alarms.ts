@@ -8,7 +8,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { auditText, type LossRecord, lossText } from "../../repository/snapshots/loss-record.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
-import type { Alarm, AlarmCode, RaisedAlarm } from "./alarm.ts";
+import { type Alarm, type AlarmCode, type RaisedAlarm, streamAlarmText } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -38,8 +38,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   return losses.map((loss) => {
     const [{ incident: _earlier, ...alarm }, incident] = [loss.alarm, incidents.get(loss)];
     const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
-    if (!incident)
-      return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss), loss.code)) + remark };
+    if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
     return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };
   });
 }
@@ -101,7 +100,7 @@ function alarmsOfStream(
   };
   const alarms = new Set(backups.toReversed().flatMap(alarmAfter));
   if (alarms.size > 0) return [...alarms];
-  const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
+  const text = `it ${isGone ? "disappeared" : "lost data"} after the backup at ${timeText(backups[0])}`;
   return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
 }
 
@@ -113,26 +112,29 @@ function recordedAlarm(loss: UnreleasedLoss, record: LossRecord): LossAlarm {
   return {
     ...alarm,
     audit,
-    text: kind === "created-anew" ? `${key}: ${lossText(record)}` : `${key} ${auditText(audit)}`,
+    text: kind === "created-anew" ? streamAlarmText(key, lossText(record)) : `${key} ${auditText(audit)}`,
   };
 }
 
 const mqttRemark =
-  "The streams of MQTT cannot keep their newer messages: for those, the first command only prints the steps.";
+  "MQTT streams cannot be merged with newer messages, so the first command only prints manual steps for them.";
 
-const orRelease = (command: string): string => `If the change was intended, end this alarm with \`${command}\`.`;
+const orRelease = (command: string): string => `If the change was intentional, clear the alarm with \`${command}\`.`;
 
-const hintOf = (key: string, code: AlarmCode): string =>
-  `To restore ${code === "messages-lost" ? "them" : "its messages"}: \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
+const hintOf = (key: string): string =>
+  `Restore the lost messages with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
 
-const orGiveUp = (command: string): string => `If nobody needs the history, end this alarm with \`${command}\`.`;
+const orGiveUp = (command: string): string =>
+  `If you do not need the older messages, clear the alarm with \`${command}\`.`;
 
 function tailAlarm(tail: RestoredTail): LossAlarm {
   const { at, expiresAt } = tail;
   const key = keyOf(tail);
   const merge = commandText(historyCommand(key, tail));
-  const expiry = expiresAt ? ` It ends by itself when max_age has passed, after ${timeText(expiresAt)}.` : "";
-  const hint = `A merge pauses the stream, so bring the history back at a quiet hour, with \`${merge}\`. ${orGiveUp(shellCommand`relight release ${key}`)}${expiry}`;
+  const expiry = expiresAt
+    ? ` The alarm clears automatically after ${timeText(expiresAt)}, when the older messages exceed max_age.`
+    : "";
+  const hint = `Restore the older messages with \`${merge}\`. The merge pauses the stream, so run it off-peak. ${orGiveUp(shellCommand`relight release ${key}`)}${expiry}`;
   return { ...alarmOf(tail, { code: "tail", at, text: tailText(tail) }), hint };
 }
 
@@ -140,12 +142,14 @@ function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): st
   // A purge is often meant, so a person has to see that plan.
   const typed = [...(kind === "gone" ? [Flag.yes] : []), ...(isWholeSite ? [Flag.allAccounts] : [])];
   const what =
-    kind === "gone" ? "were lost together, as when a server returns with an empty disk" : "lost messages together";
+    kind === "gone"
+      ? "were lost at the same time, as happens when a server restarts with an empty disk"
+      : "lost messages at the same time";
   const command = shellCommand`relight restore latest --lost ${id} --if-exists merge ${{ typed }}`;
   const release = shellCommand`relight release --lost ${id}`;
   if (kind === "tail")
-    return `A merge pauses each stream, so bring the history back at a quiet hour, with \`${command}\`. ${orGiveUp(release)}`;
-  return `${countText(streams, "stream")} ${what}. Bring them back, and keep their newer messages, with \`${command}\`. ${orRelease(release)}`;
+    return `Restore the older messages with \`${command}\`. The merge pauses each stream, so run it off-peak. ${orGiveUp(release)}`;
+  return `${countText(streams, "stream")} ${what}. Restore the lost messages with \`${command}\`. Newer messages will be kept. ${orRelease(release)}`;
 }
 
 function alarmOf(
@@ -160,10 +164,10 @@ function alarmOf(
     detectedAt: at,
     account,
     stream,
-    text: `${key}: ${text}`,
+    text: streamAlarmText(key, text),
     since: at,
     until: null,
-    hint: hintOf(key, code),
+    hint: hintOf(key),
   };
 }
 
@@ -179,10 +183,10 @@ export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: Repo
     const key = keyOf({ account, stream });
     const safeUntil = covered.get(key)?.safeUntil;
     if (safeUntil === undefined) continue;
-    const about = { account, stream, text: `${key}: ${text}` };
+    const about = { account, stream, text: streamAlarmText(key, text) };
     if (code === "differed") {
       const id = `differed ${key} ${at}`;
-      const hint = "The latest backup is right. See which older snapshots are not: relight snapshots";
+      const hint = "The latest backup is correct. To list the affected older snapshots, run: relight snapshots";
       alarms.set(id, {
         ...about,
         id,
@@ -194,7 +198,7 @@ export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: Repo
     }
     if (code === "incomplete" && at >= safeUntil) {
       const id = `incomplete ${key}`;
-      const hint = "Run the agent closer to the stream's leader, or give it a faster link.";
+      const hint = "Run the agent closer to the stream's leader, or use a faster network connection.";
       alarms.set(id, { ...about, id, kind: "stream-not-backed-up", hint, until: null });
     }
   }

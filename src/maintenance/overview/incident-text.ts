@@ -4,7 +4,7 @@ import type { Alarm } from "./alarm.ts";
 
 type IncidentAlarm = Pick<Alarm, "code" | "audit" | "account" | "accountName" | "stream">;
 
-/** "319 streams vanished: A, B, C and 316 more". Pure, and it runs in the browser too. */
+/** "319 streams disappeared: A, B, C and 316 more". Pure, and it runs in the browser too. */
 export function incidentText(alarms: readonly IncidentAlarm[]): string {
   // The account $G says nothing: it is a server's only one.
   const names = alarms.map(({ account, accountName = account, stream }) =>
@@ -22,6 +22,6 @@ function whatHappened(alarms: readonly IncidentAlarm[]): string {
   );
   const [request] = requests;
   if (request !== undefined && requests.size === 1) return request;
-  if (alarms.every(({ code }) => code === "vanished")) return "vanished";
-  return alarms.every(({ code }) => code === "tail") ? "were restored without their history" : "lost data";
+  if (alarms.every(({ code }) => code === "vanished")) return "disappeared";
+  return alarms.every(({ code }) => code === "tail") ? "were restored without their older messages" : "lost data";
 }

@@ -49,8 +49,8 @@ export function untriedStreams(facts: RepositoryFacts, overview: RepositoryOverv
 export const lateSince = (late: readonly LateStream[]): string | undefined =>
   late.map(({ since, limitMs }) => overdueSince(since, limitMs)).sort()[0];
 
-/** "2 streams (APP/A and APP/B) within the allowed 15 min" */
+/** "2 streams (APP/A and APP/B) within the RPO of 15 min" */
 export function lateText(late: readonly LateStream[]): string {
   const limitMs = late.reduce((least, one) => Math.min(least, one.limitMs), Number.POSITIVE_INFINITY);
-  return `${countText(late.length, "stream")} (${shortNameList(late.map(keyOf))}) within the allowed ${spanText(limitMs)}`;
+  return `${countText(late.length, "stream")} (${shortNameList(late.map(keyOf))}) within the RPO of ${spanText(limitMs)}`;
 }

@@ -33,9 +33,9 @@ export async function streamsToRelease(
   const lost = await findLost(repository, incident, among);
   const mixed = lost.filter(({ hasOtherLoss }) => hasOtherLoss).map(({ key }) => key);
   if (mixed.length === 0) return lost.map(({ key }) => key);
-  const message = `nothing was released: the incident is not the only open loss of ${shortNameList(mixed)}`;
+  const message = `cannot release the incident: other unresolved data loss affects ${shortNameList(mixed)}`;
   throw new RelightError("USAGE", message, {
-    hint: hintWith`See the losses with ${suggested`relight status`}. If all were intended, release each such stream first: ${suggested`relight release ${mixed[0]}`}`,
+    hint: hintWith`List the losses with ${suggested`relight status`}. If they were all intentional, release each affected stream first: ${suggested`relight release ${mixed[0]}`}`,
   });
 }
 
@@ -62,9 +62,13 @@ async function findLost(
     return isMeant ? { key: keyOf(loss), hasOtherLoss: count < loss.backups.length } : [];
   });
   if (lost.length > 0) return lost;
-  throw new RelightError("NO_STREAMS", `no loss${incident === true ? "" : ` of the incident ${incident}`} is open`, {
-    hint: hintWith`It may be undone or released already. See what is open: ${suggested`relight status`}`,
-  });
+  throw new RelightError(
+    "NO_STREAMS",
+    `no unresolved data loss found${incident === true ? "" : ` for incident ${incident}`}`,
+    {
+      hint: hintWith`The loss may already have been undone or released. To list active alarms, run: ${suggested`relight status`}`,
+    },
+  );
 }
 
 /** Returns a function that counts how many of a stream's open losses belong to the incident. */

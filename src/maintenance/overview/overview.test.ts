@@ -71,7 +71,7 @@ describe("the overview of a repository", () => {
     const known = facts([entry("ORDERS", "10:00")], { drills });
     const overview = overviewOf(known, new Date(at("10:04")));
     assert.deepEqual([overview.total?.partlyDrilled, overview.streams[0]?.isPartlyDrilled], [1, true]);
-    assert.match(alarmsOf(known, overview)[0]?.text ?? "", /11 min by an estimate from a drill of its newest part/);
+    assert.match(alarmsOf(known, overview)[0]?.text ?? "", /11 min \(based on a partial drill\)/);
   });
 
   it("adds what a drill of the whole site took beside its streams", () => {
@@ -120,7 +120,7 @@ describe("alarms", () => {
     const [alarm] = alarmsOf(failed, overviewOf(failed, new Date(at("10:16"))));
     assert.match(
       alarm?.text ?? "",
-      /since 2026-12-18 10:00:00 UTC, so more than the allowed 15 min .* lost\. Cause: no answer$/,
+      /since 2026-12-18 10:00:00 UTC, which exceeds the RPO of 15 min\. Cause: no answer$/,
     );
     assert.deepEqual(alarms(facts([]), "08:14"), []);
     assert.deepEqual(alarms(facts([]), "08:16"), ["no-backup context app"]);
@@ -172,7 +172,7 @@ describe("alarms", () => {
       content: { streams: [{ account: "APP", stream: "ORDERS", since: at("10:00") }] },
     };
     assert.deepEqual(causes({ ...known, newest: { ...known.newest, "new-streams": listed } }, "10:16"), [
-      "a restore is running, and backups skip its streams",
+      "backups skip streams that are being restored",
     ]);
   });
 
@@ -196,7 +196,7 @@ describe("alarms", () => {
 
   it("say so if the agent's file covers no stream of an account, whatever else has failed", () => {
     const known = facts([], { failures: { last: { text: "in another account", hint: "" } } });
-    assert.deepEqual(causes(known, "10:16"), ["the agent has seen no stream there that its file covers"]);
+    assert.deepEqual(causes(known, "10:16"), ["no stream in the account matches the agent's configuration"]);
   });
 
   /** An agent that has worked for months saw the stream NEW at 10:00. */
@@ -265,7 +265,10 @@ describe("alarms", () => {
     assert.deepEqual(alarms(known({ doneAt: at("09:30"), place: "s3://other" }), "10:01"), ["no-copy offsite"]);
     const failed = known({ doneAt: at("09:30"), failure });
     const [alarm] = alarmsOf(failed, overviewOf(failed, new Date(at("10:01"))));
-    assert.equal(alarm?.text, "nothing was copied to offsite since 2026-12-18 09:30:00 UTC. Cause: no answer");
+    assert.equal(
+      alarm?.text,
+      "off-site copy offsite has not been updated since 2026-12-18 09:30:00 UTC. Cause: no answer",
+    );
     assert.deepEqual(alarms(known({ doneAt: at("10:00"), damaged: ["1"] }), "10:01"), ["damaged copy offsite"]);
   });
 
@@ -304,7 +307,7 @@ describe("alarms", () => {
   it("do not take a backup from the future for a fresh one", () => {
     const ahead = facts([entry("ORDERS", "23:00")]);
     const [alarm] = alarmsOf(ahead, overviewOf(ahead, new Date(at("10:01"))));
-    assert.match(`${alarm?.kind}: ${alarm?.text}`, /^no-backup: .* is dated in the future/);
+    assert.match(`${alarm?.kind}: ${alarm?.text}`, /^no-backup: .* has a timestamp in the future/);
   });
 
   it("are told once, and so is their end", () => {

@@ -19,7 +19,7 @@ const alarmsWith = (targets: object): readonly Alarm[] =>
 describe("the alarm for a damaged replica", () => {
   it("names the replica and one command, and ends when the agent no longer reads replicas", () => {
     const [alarm, ...others] = alarmsWith({ verifiesReplicas: true });
-    assert.equal(alarm?.text, "APP/ORDERS: its replica on n2 is damaged at sequence 7");
+    assert.equal(alarm?.text, "APP/ORDERS: the replica on n2 is damaged at sequence 7");
     assert.match(alarm.hint, /: relight cluster verify --deep --stream APP\/ORDERS --context app$/);
     assert.deepEqual([others, alarmsWith({})], [[], []]);
   });

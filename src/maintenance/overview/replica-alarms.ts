@@ -24,20 +24,20 @@ export function replicaAlarms(facts: Pick<RepositoryFacts, "newest">): readonly 
         since: damage.since,
         until: null,
         text: `${key}: ${damageText(damage)}`,
-        hint: `Read all replicas, and get the steps of the repair, with: ${command}`,
+        hint: `To check all replicas and print the repair steps, run: ${command}`,
       },
     ];
   });
 }
 
-/** "its replica on n1 is damaged at sequence 4,041". Pure. */
+/** "the replica on n1 is damaged at sequence 4,041". Pure. */
 export function damageText({ servers, range: [first, last] }: ReplicaDamage): string {
   const who = servers.length > 1 ? `replicas on ${nameList(servers)} are` : `replica on ${nameList(servers)} is`;
   const where =
     first === last
       ? `at sequence ${groupDigits(first)}`
       : `between sequences ${groupDigits(first)} and ${groupDigits(last)}`;
-  return `its ${who} damaged ${where}`;
+  return `the ${who} damaged ${where}`;
 }
 
 /**

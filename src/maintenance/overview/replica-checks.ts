@@ -13,5 +13,5 @@ export function notCheckedText(checks: readonly ReplicaCheck[]): string | undefi
   const groups = [...Map.groupBy(unread, ({ notChecked }) => notChecked)].map(
     ([reason, streams]) => `${shortNameList(streams.map(keyOf), 3)} (${reason})`,
   );
-  return groups.length > 0 ? `Not checked for damaged replicas: ${shortTextList(groups, 3)}.` : undefined;
+  return groups.length > 0 ? `Replica verification skipped: ${shortTextList(groups, 3)}.` : undefined;
 }

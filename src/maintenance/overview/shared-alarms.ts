@@ -39,7 +39,7 @@ export function sharedAlarms(
   }
   const failed = facts.unexpected.findLast(({ account }) => account === wholeSite);
   const isAfter = ({ since }: LateStream): boolean => failed !== undefined && failed.at >= since;
-  const hint = "Check the servers and the user of the system account with: relight agent --check";
+  const hint = "Check the servers and the system account credentials with: relight agent --check";
   const { site = [], shard = [] } = Object.groupBy(untriedStreams(facts, overview), (one) =>
     shards.length === 0 || isAfter(one) ? "site" : "shard",
   );
@@ -73,7 +73,7 @@ const ofCommand = (late: LateShard): Alarm => ({
   subject: shardText(late.shard),
   ...general,
   text: lateShardText(late),
-  hint: `Read the log of its last run. Then repeat its backup, with ${Flag.shard} ${shardText(late.shard)}.`,
+  hint: `Check the logs of the shard's last run, then rerun the backup with ${Flag.shard} ${shardText(late.shard)}.`,
 });
 
 function ofShards(
@@ -93,7 +93,7 @@ function ofShards(
     const isMissed = !shard.isRunning && (told.has(id) || ageOf(shard.missedSince, Date.parse(now)) > limitMs);
     if (late.length === 0 && !isMissed) return [];
     const since = lateSince(late) ?? overdueSince(shard.missedSince, limitMs);
-    const wrong = late.length > 0 ? `${who} has not backed up ${lateText(late)}` : `${who} makes no backups`;
+    const wrong = late.length > 0 ? `${who} has not backed up ${lateText(late)}` : `${who} is not running backups`;
     const cause = failures?.repository ?? (isDown ? undefined : late.map(followed).find(Boolean)) ?? causeOf(shard);
     return [[{ id, kind: "no-shard", subject: shardText(shard), since, ...general, ...causedBy(wrong, cause) }, late]];
   });
@@ -102,15 +102,21 @@ function ofShards(
 function causeOf(shard: ShardState): Failure {
   const { isRunning, seenAt, report } = shard;
   const start = shellCommand`relight agent --shard ${shardText(shard)}`;
-  const agent = `the agent of shard ${shardText(shard)}${report ? ` on ${report.host}` : ""}`;
+  const agent = `the agent for shard ${shardText(shard)}${report ? ` on ${report.host}` : ""}`;
   if (seenAt === null)
-    return { text: `no agent has ever run shard ${shardText(shard)}`, hint: `Start its pod, or run: ${start}` };
+    return {
+      text: `shard ${shardText(shard)} has never been started`,
+      hint: `Start the shard's pod, or run: ${start}`,
+    };
   if (!isRunning) {
-    const hint = `Read its log. Then start its pod again, or run: ${start}`;
+    const hint = `Check the shard's logs. Then restart its pod, or run: ${start}`;
     return { text: `${agent} was last seen at ${timeText(seenAt)}`, hint };
   }
-  const hint = "Check that it is running, and read its log.";
+  const hint = "Make sure the shard's agent is running, and check its logs.";
   return (
-    report?.failures.backup ?? { text: `${agent} has just stopped or started, or its backup takes too long`, hint }
+    report?.failures.backup ?? {
+      text: `${agent} recently stopped or restarted, or its backup is taking too long`,
+      hint,
+    }
   );
 }

@@ -42,8 +42,8 @@ export function siteAlarms(facts: RepositoryFacts, overview: RepositoryOverview)
     .filter(({ isLasting, about }) => isLasting && !told.some(({ id }) => id === `no-backup ${about}`))
     .map(({ about, isAccount, since, ...failure }): Alarm => {
       const wrong = isAccount
-        ? `account ${about} cannot be read, so its streams are not backed up`
-        : `${about} cannot be read, so a part of the site may have no backup`;
+        ? `cannot access account ${about}, so its streams are not being backed up`
+        : `cannot access ${about}, so some streams may not be backed up`;
       const account = isAccount ? about : null;
       return {
         id: `no-access ${about}`,
@@ -81,8 +81,8 @@ function leftOutAlarms(facts: RepositoryFacts): readonly Alarm[] {
       account: null,
       stream: null,
       until: null,
-      text: `the agent does not back up the ${who}, with ${countText(streams.length, "stream")}`,
-      hint: `Add \`all accounts: true\` and a way into them to the agent's file. If they need no backup here, list them under \`exclude\`, as "${keyOf({ account: accounts[0] ?? "", stream: "*" })}".`,
+      text: `the agent is not configured to back up ${who} (${countText(streams.length, "stream")})`,
+      hint: `Add \`all_accounts: true\` and credentials for the accounts to the configuration file. To skip an account, add it to \`exclude\`, for example "${keyOf({ account: accounts[0] ?? "", stream: "*" })}".`,
     },
   ];
 }

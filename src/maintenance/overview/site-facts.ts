@@ -124,7 +124,7 @@ export async function readSiteFacts(
 
 /** What the last `relight backup --all-accounts` of each shard has left out. Pure. */
 export function faultsOfRuns(snapshots: readonly Snapshot[]): readonly SiteFault[] {
-  const hint = "Fix that, and back up all accounts again.";
+  const hint = "Fix the error, then rerun the backup of all accounts.";
   const faults = newestCover(snapshots.filter(({ siteRecord }) => siteRecord)).items.flatMap(
     ({ finished, unexpected }) =>
       unexpected

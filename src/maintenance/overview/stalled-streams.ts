@@ -42,8 +42,8 @@ export function stalledStreams(
 export type CauseOf = (stream: { readonly account: string; readonly stream: string }) => Failure | undefined;
 
 const duringRestore: Failure = {
-  text: "a restore is running, and backups skip its streams",
-  hint: "Backups go on when the restore ends, or three minutes after it is killed.",
+  text: "backups skip streams that are being restored",
+  hint: "Backups resume when the restore finishes, or three minutes after it is killed.",
 };
 
 export const causesOf =
@@ -68,7 +68,7 @@ export function followingAlarms(
   const kind = facts.withoutAgent ? "stream-not-backed-up" : "not-followed";
   const ofStreams = [...stalled].flatMap(([key, { account, stream, since, ...failure }]): readonly Alarm[] => {
     if ([key, `${account}/*`, "*/*"].some((about) => told.has(`${about} ${failure.text}`))) return [];
-    const wrong = `the follower has stored nothing of ${key} since ${timeText(since)}`;
+    const wrong = `continuous backup of ${key} has been stalled since ${timeText(since)}`;
     const about = { account: account === "*" ? null : account, stream: stream === "*" ? null : stream };
     return [
       {
@@ -87,9 +87,9 @@ export function followingAlarms(
   return [
     ...ofStreams,
     ...silent.map(({ id, host, at }): Alarm => {
-      const words = causedBy(`the follower on ${host} was last heard of at ${timeText(at)}`, {
-        text: "it was killed, or it cannot write to the repository",
-        hint: "Read its log. If it has ended, start it again.",
+      const words = causedBy(`continuous backup on ${host} has not reported since ${timeText(at)}`, {
+        text: "the process was killed or cannot write to the repository",
+        hint: "Check the logs of the continuous backup process, and restart it if it has exited.",
       });
       return {
         id: `no-follower ${id}`,

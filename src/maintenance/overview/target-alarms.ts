@@ -24,16 +24,16 @@ interface AccountState {
   readonly causeOf: CauseOf;
 }
 
-const pastLimit = (ms: number): string => `so more than the allowed ${spanText(ms)} of messages would be lost`;
-const streamHint = "See what is wrong with the stream: relight cluster status";
+const pastLimit = (ms: number): string => `which exceeds the RPO of ${spanText(ms)}`;
+const streamHint = "Check the stream's health with: relight cluster status";
 const unfinished = {
-  text: "its first backup has not finished",
-  hint: "A large stream takes a while. Check the agent's log for errors.",
+  text: "the initial backup has not finished",
+  hint: "The initial backup of a large stream can take a while. Check the agent's logs for errors.",
 };
 
 const nothingCovered: Failure = {
-  text: "the agent has seen no stream there that its file covers",
-  hint: "If that is intended, remove the account from the agent's file. Otherwise run: relight agent --check",
+  text: "no stream in the account matches the agent's configuration",
+  hint: "If the account needs no backups, remove it from the configuration file. Otherwise run: relight agent --check",
 };
 
 function lastFailure(
@@ -77,8 +77,8 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
         account: name,
         stream: null,
         until: null,
-        text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
-        hint: "When the clocks are right, the next backup corrects the date. Compare them with: relight check",
+        text: `the last backup of ${who} has a timestamp in the future (${timeText(last)}), so its age is unknown`,
+        hint: "Fix the clock skew, and the next backup will correct the timestamp. Compare the clocks with: relight check",
       },
     ];
   }
@@ -86,7 +86,7 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
   const isOfLastRun = ({ lossMs: own }: StreamOverview): boolean => own - lossMs <= strictest / 10;
   const isLate = lossMs > strictest || streams.some((one) => one.lossMs > one.target.loseAtMostMs && isOfLastRun(one));
   if (isLate) {
-    const since = last === "" ? "has no stream with a backup" : `has not been backed up since ${timeText(last)}`;
+    const since = last === "" ? "has no backups" : `has not been backed up since ${timeText(last)}`;
     const hint = "Check the server and the credentials with: relight agent --check";
     const failed = reason && (last === "" || reason.at > riskSince) ? { text: reason.text, hint } : undefined;
     const failure = repositoryFailure ?? failed ?? streams.map(causeOf).find(Boolean);
@@ -124,18 +124,21 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
       });
     }
     if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
-      const basis = row.isPartlyDrilled ? "by an estimate from a drill of its newest part" : "by its last drill";
-      const measure = row.isPartlyDrilled ? " To measure the time, give drills more space." : "";
+      const basis = row.isPartlyDrilled ? "a partial drill" : "the last drill";
+      const measure = row.isPartlyDrilled ? " For an exact measurement, increase `drill.space`." : "";
       const tail =
-        row.tailMs === undefined ? "" : `; its tail would take about ${spanText(row.tailMs, { roundUp: true })}`;
+        row.tailMs === undefined
+          ? ""
+          : `. Restoring only the tail would take about ${spanText(row.tailMs, { roundUp: true })}`;
       const command = shellCommand`relight restore latest ${keyOf(row)} --tail`;
-      const tailFirst = tail && ` After a loss, \`${command}\` restores only what its consumers still need.`;
+      const tailFirst =
+        tail && ` For a faster recovery, \`${command}\` restores only the messages that consumers still need.`;
       alarms.push({
         id: `slow-restore ${account}/${stream}`,
         kind: "slow-restore",
         ...about,
-        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} ${basis}, but \`back within\` allows ${spanText(target.backWithinMs)}${tail}`,
-        hint: `Give the stream limits, split it, or allow more time with \`back within\`.${measure}${tailFirst}`,
+        text: `restoring ${account}/${stream} would take about ${spanText(restoreMs)} (based on ${basis}), which exceeds the RTO of ${spanText(target.backWithinMs)}${tail}`,
+        hint: `Limit the stream's size, split the stream, or increase \`rto\`.${measure}${tailFirst}`,
       });
     }
   }

@@ -20,7 +20,7 @@ export function outsideTargets(streams: readonly NamedStream[], targets: Targets
 export const namesOf = (streams: readonly NamedStream[]): string => shortNameList(streams.map(keyOf).sort());
 
 export const oneFileHint =
-  "The agents of a site share its work. Give all of them the same file, or give each a repository of its own.";
+  "Use the same configuration file for all agents of a site, or a separate repository for each agent.";
 
 /** The alarm for the streams of an `uncovered` report. `now`: by the store's clock. Pure. */
 export function uncoveredAlarms({ newest: { uncovered, targets } }: RepositoryFacts, now: number): readonly Alarm[] {
@@ -34,7 +34,7 @@ export function uncoveredAlarms({ newest: { uncovered, targets } }: RepositoryFa
       account: null,
       stream: null,
       until: null,
-      text: `no agent backs up ${namesOf(streams)}: the agent on ${uncovered.content.host} is meant to, but another agent of this site has a different file`,
+      text: `no agent is backing up ${namesOf(streams)}: the configuration on ${uncovered.content.host} differs from that of another agent for this site`,
       hint: oneFileHint,
     },
   ];

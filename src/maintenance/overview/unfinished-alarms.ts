@@ -25,7 +25,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
         ...about,
         id,
         code: "blocked",
-        text: `${key}: its clients wait, because a restore has not ended`,
+        text: `${key} is blocked by an unfinished restore`,
         hint: finishHint(key),
       };
     }
@@ -34,8 +34,8 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       id,
       code: "unfinished",
       since,
-      text: `${key}: an undo or merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
-      hint: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
+      text: `${key}: an undo or merge started at ${timeText(since)} and did not finish, so the stream may be blocked or missing`,
+      hint: `Resume the operation with \`${shellCommand`relight undo ${key}`}\`.`,
     };
   });
 }

@@ -48,7 +48,7 @@ function verificationAlarms({ newest, failures, streams }: RepositoryFacts, now:
 function retentionAlarms({ newest: { targets, retention }, failures }: RepositoryFacts, now: number): readonly Alarm[] {
   const last = retention?.at ?? targets?.at ?? "";
   if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
-  const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
+  const text = `retention has not been applied since ${timeText(last)}, so the repository keeps growing`;
   const words = overdue(text, failures?.repository ?? failures?.retention, failures);
   const since = overdueSince(last, targets?.content.retainedWithinMs);
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
@@ -56,16 +56,16 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
 
 function expiryAlarms({ newest, lifecycle }: RepositoryFacts): readonly Alarm[] {
   const places = [
-    ["the repository", lifecycle, "Then end this alarm with: relight verify"] as const,
+    ["the repository", lifecycle, "Then clear the alarm with: relight verify"] as const,
     ...(newest.targets?.content.copies ?? []).map(
       (copy) =>
-        [`the copy ${copy.name}`, copyReport(newest, copy).lifecycle, "The next copy then ends this alarm."] as const,
+        [`the copy ${copy.name}`, copyReport(newest, copy).lifecycle, "The alarm clears after the next copy."] as const,
     ),
   ];
   return places.flatMap(([place, rules, next]): readonly Alarm[] => {
     const { text } = rules?.expiry ?? {};
     if (text === undefined) return [];
-    const words = causedBy(`the bucket of ${place} will delete all its backups`, {
+    const words = causedBy(`a bucket lifecycle rule will delete all backups in ${place}`, {
       text,
       hint: `${expiryAdvice} ${next}`,
     });
@@ -81,7 +81,7 @@ function lockAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
     ),
   ];
   return failures.flatMap(([place, failure]): readonly Alarm[] => {
-    const text = `the locks of ${place} are not renewed, so its backups can be deleted when they end`;
+    const text = `failed to renew the object locks in ${place}, so backups can be deleted once the locks expire`;
     return failure ? [{ id: `no-locks ${place}`, kind: "no-locks", ...general, ...causedBy(text, failure) }] : [];
   });
 }
@@ -93,13 +93,13 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
     const { doneAt, failure, damaged } = copyReport(newest, copy);
     const alarms: Alarm[] = [];
     if (failure || ageOf(doneAt ?? targets?.at ?? "", now) > (withinMs ?? Number.POSITIVE_INFINITY)) {
-      const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
+      const state = doneAt === null ? "has never been updated" : `has not been updated since ${timeText(doneAt)}`;
       alarms.push({
         id: `no-copy ${name}`,
         kind: "no-copy",
         ...general,
         since: overdueSince(doneAt ?? targets?.at, withinMs),
-        ...overdue(`nothing ${since}`, failure ?? failures?.repository, failures),
+        ...overdue(`off-site copy ${name} ${state}`, failure ?? failures?.repository, failures),
       });
     }
     if (damaged.length > 0) {
@@ -107,8 +107,8 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
         id: `damaged copy ${name}`,
         kind: "damaged",
         ...general,
-        text: `${countText(damaged.length, "snapshot")} cannot be copied to ${name}, as something in the repository is damaged`,
-        hint: "See what is affected with: relight verify --read-data",
+        text: `${countText(damaged.length, "snapshot")} cannot be copied to ${name} because of damaged data in the repository`,
+        hint: "To list the damaged data, run: relight verify --read-data",
       });
     }
     return alarms;
@@ -128,21 +128,21 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       stream,
       until: null,
       since: drills.get(keyOf({ account, stream }))?.lastAt,
-      ...causedBy(`the last drill of ${account}/${stream} did not bring everything back`, {
+      ...causedBy(`the last restore drill of ${account}/${stream} failed`, {
         text: drills.get(keyOf({ account, stream }))?.difference ?? "the restored stream differs from its backup",
-        hint: `A drill that passes ends this alarm. See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
+        hint: `The alarm clears after a successful drill. To see the differences, run: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
       }),
     }),
   );
   const ofSite = newest["drill-site"];
   if (ofSite?.content.failure !== undefined) {
-    const hint = "Fix that, and repeat the drill: relight drill restore latest --all-accounts";
+    const hint = "Fix the error, then rerun the drill: relight drill restore latest --all-accounts";
     alarms.push({
       id: "failed-drill site",
       kind: "failed-drill",
       since: ofSite.at,
       ...general,
-      ...causedBy("the last drill of the whole site did not bring everything back", {
+      ...causedBy("the last full-site restore drill failed", {
         text: ofSite.content.failure,
         hint,
       }),
@@ -166,7 +166,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       kind: "no-drill",
       ...general,
       since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),
-      ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures),
+      ...overdue(`no restore drill of ${names} has succeeded in the last ${spanText(withinMs)}`, failure, failures),
     });
     return alarms;
   }
@@ -180,7 +180,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       kind: "no-drill",
       ...general,
       since: at,
-      ...causedBy("the drill of setup has failed", { ...failure, hint }),
+      ...causedBy("the restore drill during setup failed", { ...failure, hint }),
     });
   }
   return alarms;

@@ -15,8 +15,8 @@ describe("the headline", () => {
   it("says what would be lost, how long a restore takes and when that was proven", () => {
     assert.equal(
       text({ now, alarms: [], total, safe: 38 }),
-      "38 streams are safe. If everything were lost now, 4 minutes of messages would be gone, " +
-        "and you would be back in about 6 minutes (proven yesterday).",
+      "38 streams are protected. Data at risk: the last 4 minutes of messages. " +
+        "Estimated restore time: 6 minutes (restore-tested yesterday).",
     );
   });
 
@@ -24,22 +24,21 @@ describe("the headline", () => {
     assert.equal(
       text({ now, alarms: [late, slow], total: { ...total, streams: 2, lossMs: 30 * minute }, safe: 1 }),
       "Backups are overdue. " +
-        "1 stream is safe. If everything were lost now, 30 minutes of messages would be gone, " +
-        "and you would be back in about 6 minutes (proven yesterday).",
+        "1 stream is protected. Data at risk: the last 30 minutes of messages. " +
+        "Estimated restore time: 6 minutes (restore-tested yesterday).",
     );
   });
 
   it("calls no stream safe while a bucket will delete its backups", () => {
     const expiring = { id: "expiring the repository", kind: "expiring", account: null, stream: null } as const;
-    assert.match(text({ now, alarms: [expiring], total, safe: 38 }), /38 streams are backed up in time/);
+    assert.match(text({ now, alarms: [expiring], total, safe: 38 }), /38 streams are backed up on schedule/);
   });
 
   it("calls no time proven that is estimated from a part", () => {
     assert.equal(
       text({ now, alarms: [], total: { ...total, partlyDrilled: 2 }, safe: 38 }),
-      "38 streams are safe. If everything were lost now, 4 minutes of messages would be gone, " +
-        "and you would be back in an estimated 6 minutes. " +
-        "Drills have restored only the newest part of 2 streams, and verified the rest.",
+      "38 streams are protected. Data at risk: the last 4 minutes of messages. Estimated restore time: 6 minutes. " +
+        "Drills restored only the newest messages of 2 streams and verified the rest.",
     );
   });
 
@@ -47,25 +46,28 @@ describe("the headline", () => {
     const unproven = { ...total, lossMs: 20_000, restoreMs: null, provenAt: null };
     assert.equal(
       text({ now, alarms: [], total: unproven, safe: 38 }),
-      "38 streams are safe. If everything were lost now, 20 seconds of messages would be gone. " +
-        "The time to restore is unknown until every stream has had a drill.",
+      "38 streams are protected. Data at risk: the last 20 seconds of messages. " +
+        "Estimated restore time: unknown until all streams are restore-tested.",
     );
   });
 
   it("promises no small loss while a stream has no backup, or a backup does not restore", () => {
     assert.equal(
       text({ now, alarms: [], total, safe: 38, withoutBackup: ["APP/HUGE"] }),
-      "1 stream has no backup yet. APP/HUGE would be lost completely. 38 streams are backed up in time.",
+      "1 stream has no backup yet. Unprotected: APP/HUGE. 38 streams are backed up on schedule.",
     );
-    assert.doesNotMatch(text({ now, alarms: [late], total, safe: 37, mayNotRestore: true }), /proven|would be back/);
+    assert.doesNotMatch(text({ now, alarms: [late], total, safe: 37, mayNotRestore: true }), /at risk|restore time/);
   });
 
   it("says so when all streams have been deleted", () => {
-    assert.match(text({ now, alarms: [], total: null, safe: 0, deleted: 3 }), /^The servers no longer have/);
+    assert.match(
+      text({ now, alarms: [], total: null, safe: 0, deleted: 3 }),
+      /^All backed-up streams have been deleted/,
+    );
   });
 
   it("calls nothing safe where there is no backup", () => {
-    assert.match(text({ now, alarms: [], total: null, safe: 0 }), /^Nothing is backed up here yet/);
-    assert.equal(text({ now, alarms: [slow], total: null, safe: 0 }).includes("safe"), false);
+    assert.match(text({ now, alarms: [], total: null, safe: 0 }), /^The repository has no backups yet/);
+    assert.equal(text({ now, alarms: [slow], total: null, safe: 0 }).includes("protected"), false);
   });
 });

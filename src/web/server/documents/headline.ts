@@ -46,13 +46,16 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     unseen = [],
     restoring = [],
   } = facts;
-  if (facts.isUnreadable) return [unreadableTitle, "What you see here may be out of date."];
+  if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
   const isWhole = withoutBackup.length + stopped.length + unseen.length === 0;
   if (!worst && !total && isWhole) {
     return deleted > 0
-      ? ["The servers no longer have any of these streams.", "Each can be restored from its last backup."]
-      : ["Nothing is backed up here yet.", "Begin with: relight backup"];
+      ? [
+          "All backed-up streams have been deleted from the servers.",
+          "Each stream can be restored from its last backup.",
+        ]
+      : ["The repository has no backups yet.", "To create the first backup, run: relight backup"];
   }
   const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
   const isCostKnown = withoutBackup.length + unseen.length === 0 && !mayNotRestore;
@@ -61,8 +64,8 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     .map(({ name }) => name)
     .sort();
   const untold = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
-  // "Safe" would be read as a word about the whole site, and about backups that their bucket will delete.
-  const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "safe" : "backed up in time";
+  // "Protected" would be read as a word about the whole site, and about backups that their bucket will delete.
+  const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "protected" : "backed up on schedule";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
     ...(untold.length > 0
@@ -70,11 +73,11 @@ export function headline(facts: HeadlineFacts): readonly string[] {
           `${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`,
         ]
       : []),
-    ...(missed.length > 0 ? ["The last backup was incomplete.", `It could not reach ${shortNameList(missed)}.`] : []),
-    ...(withoutBackup.length > 0 ? [`${waiting}.`, `${shortNameList(withoutBackup)} would be lost completely.`] : []),
+    ...(missed.length > 0 ? ["The last backup was incomplete.", `Could not reach ${shortNameList(missed)}.`] : []),
+    ...(withoutBackup.length > 0 ? [`${waiting}.`, `Unprotected: ${shortNameList(withoutBackup)}.`] : []),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),
-    ...(mayNotRestore ? ["If everything were lost now, some messages might not come back."] : []),
+    ...(mayNotRestore ? ["Some backed-up messages may not be restorable."] : []),
     ...(restoring.length > 0 ? restoringWords(restoring) : []),
   ];
 }
@@ -82,28 +85,30 @@ export function headline(facts: HeadlineFacts): readonly string[] {
 /** For a site whose backups a person's decision has ended. Pure. */
 export const retiredHeadline = ({ name, ended }: KnownSite): readonly string[] => [
   ended
-    ? `Site ${name} has ended: another site has moved onto its servers.`
-    : `Site ${name} has had no backup since its claim to another site was dismissed.`,
-  "No backup of it is due. Its snapshots stay until somebody removes the site.",
+    ? `Site ${name} is retired, because another site has moved to its servers.`
+    : `Site ${name} has not been backed up since its conflict with another site was resolved.`,
+  "No further backups are expected. Existing snapshots are kept until the site is removed.",
 ];
 
 function restoringWords(streams: readonly string[]): readonly string[] {
   const command = shellCommand`relight undo ${streams.length > 1 ? undefined : streams[0]}`;
-  const advice = streams.length > 1 ? "see how to finish it" : "finish it";
-  return [`A restore of ${shortNameList(streams)} has not ended yet.`, `If it was killed, ${advice} with: ${command}`];
+  const advice = streams.length > 1 ? "list the recovery steps" : "resume it";
+  return [
+    `A restore of ${shortNameList(streams)} has not finished yet.`,
+    `If the restore was interrupted, ${advice} with: ${command}`,
+  ];
 }
 
 function costOf({ lossMs, restoreMs, provenAt, partlyDrilled }: OverviewTotal, now: Date): readonly string[] {
-  const lost = `If everything were lost now, ${spanWords(lossMs)} of messages would be gone`;
-  if (restoreMs === null) return [`${lost}.`, "The time to restore is unknown until every stream has had a drill."];
+  const atRisk = `Data at risk: the last ${spanWords(lossMs)} of messages.`;
+  if (restoreMs === null) return [atRisk, "Estimated restore time: unknown until all streams are restore-tested."];
+  const estimate = `Estimated restore time: ${spanWords(restoreMs)}`;
   if (partlyDrilled) {
-    return [
-      `${lost}, and you would be back in an estimated ${spanWords(restoreMs)}.`,
-      `Drills have restored only the newest part of ${countText(partlyDrilled, "stream")}, and verified the rest.`,
-    ];
+    const partial = `Drills restored only the newest messages of ${countText(partlyDrilled, "stream")} and verified the rest.`;
+    return [atRisk, `${estimate}.`, partial];
   }
-  const proof = provenAt === null ? "" : ` (proven ${dayWords(new Date(provenAt), now)})`;
-  return [`${lost}, and you would be back in about ${spanWords(restoreMs)}${proof}.`];
+  const tested = provenAt === null ? "" : ` (restore-tested ${dayWords(new Date(provenAt), now)})`;
+  return [atRisk, `${estimate}${tested}.`];
 }
 
 const counted = (count: number, one: string, several: string): string =>

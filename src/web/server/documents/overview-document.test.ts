@@ -64,7 +64,7 @@ it("calls no stream safe while the repository cannot be read", () => {
     ...source,
     trouble: new RelightError("REPOSITORY_NOT_FOUND", "it is gone"),
   });
-  assert.doesNotMatch(headline.join(" "), /safe|would be gone/);
+  assert.doesNotMatch(headline.join(" "), /protected|at risk/);
   assert.equal(streams[0]?.state, "wrong");
 });
 
@@ -77,7 +77,7 @@ it("calls no stream safe whose account the last backup could not read, also with
   };
   const { state, headline } = stateAfter("APP");
   assert.equal(state, "late");
-  assert.match(headline.join(" "), /The last backup was incomplete. It could not reach APP\/ORDERS/);
+  assert.match(headline.join(" "), /The last backup was incomplete. Could not reach APP\/ORDERS/);
   assert.equal(stateAfter("OTHER").streams[0]?.state, "safe");
 });
 

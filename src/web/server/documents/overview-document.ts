@@ -1,7 +1,7 @@
 import type { RelightError } from "../../../errors.ts";
 import { withCure } from "../../../hints/released-field.ts";
 import type { Whereabouts } from "../../../hints/suggested-commands.ts";
-import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
+import { type AlarmKind, isTailRestore, type RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
@@ -25,35 +25,42 @@ import { shardRows } from "./shard-rows.ts";
 /** Worst first: what is lost already, then what could be, then what is only due. */
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
   site: { state: "wrong", note: "" },
-  history: { state: "wrong", note: "lost messages" },
-  cluster: { state: "wrong", note: "does not work in its cluster" },
-  damaged: { state: "wrong", note: "its backup is damaged" },
-  unreadable: { state: "wrong", note: "the store refuses its backup" },
-  archived: { state: "wrong", note: "has archived backups" },
-  consumer: { state: "wrong", note: "a consumer skips messages" },
-  "no-backup": { state: "wrong", note: "not backed up in time" },
-  "no-shard": { state: "wrong", note: "its shard is not backing up" },
-  "no-access": { state: "wrong", note: "its account cannot be read" },
-  "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
-  "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
+  history: { state: "wrong", note: "data loss" },
+  cluster: { state: "wrong", note: "unhealthy in the cluster" },
+  damaged: { state: "wrong", note: "backup damaged" },
+  unreadable: { state: "wrong", note: "backup inaccessible" },
+  archived: { state: "wrong", note: "backups archived" },
+  consumer: { state: "wrong", note: "consumer skipping messages" },
+  "no-backup": { state: "wrong", note: "backup overdue" },
+  "no-shard": { state: "wrong", note: "shard not running backups" },
+  "no-access": { state: "wrong", note: "account inaccessible" },
+  "stream-not-backed-up": { state: "wrong", note: "backup overdue" },
+  "failed-drill": { state: "wrong", note: "last drill failed" },
   expiring: { state: "wrong", note: "" },
   unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
-  "not-followed": { state: "late", note: "following is stuck" },
+  "not-followed": { state: "late", note: "continuous backup stalled" },
   "not-covered": { state: "late", note: "" },
   differed: { state: "late", note: "older backups differ from the server" },
-  "slow-restore": { state: "late", note: "takes too long to restore" },
+  "slow-restore": { state: "late", note: "restore time exceeds RTO" },
   "no-copy": { state: "late", note: "" },
   "no-verification": { state: "late", note: "" },
   "no-retention": { state: "late", note: "" },
   "no-drill": { state: "late", note: "" },
 };
-const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
+const unreadable = { state: "wrong", note: "backup unreadable" } as const;
 /** As when it is gone with its server. The alarm comes once its target is missed, or from the cluster's watch. */
-const unanswered = { state: "late", note: "its last backup has failed" } as const;
+const unanswered = { state: "late", note: "last backup failed" } as const;
 const unreachable = { state: "late", note: "unreachable" } as const;
+const tailRestored = { state: "late", note: "older messages not restored" } as const;
+
+type RankedAlarm = Pick<RaisedAlarm, "kind" | "code">;
+const alarmState = (alarm: RankedAlarm): PageState => (isTailRestore(alarm) ? tailRestored : kinds[alarm.kind]).state;
+
 const order = Object.keys(kinds);
-const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
+/** Critical alarms come first, so that a tail restore never hides one. */
+const rankOf = (alarm: RankedAlarm): number =>
+  (alarmState(alarm) === "wrong" ? 0 : order.length) + order.indexOf(alarm.kind);
 
 export interface OverviewSource {
   readonly facts: RepositoryFacts;
@@ -82,15 +89,15 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const raised = alarmChanges(told, alarmsOf(facts, overview, source.whereabouts), at).lasting;
   const alarms = [...raised]
     .sort((a, b) => rankOf(a) - rankOf(b))
-    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: kinds[alarm.kind].state }));
-  const faults = faultsOf(alarms, facts, overview);
+    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: alarmState(alarm) }));
+  const faults = faultsOf(
+    alarms.filter((alarm) => !isTailRestore(alarm)),
+    facts,
+    overview,
+  );
   const unfinished = new Set(alarms.filter(isUnfinished).map(({ account, stream }) => `${account}/${stream}`));
   const notLoaded = new Set(alarms.filter(isLoadAlarm).map(({ account, stream }) => `${account}/${stream}`));
-  const losses = Map.groupBy(
-    alarms.filter(({ kind }) => kind === "history"),
-    ({ account, stream }) => `${account}/${stream}`,
-  );
-  const onlyTails = new Set([...losses].flatMap(([key, own]) => (own.every(({ code }) => code === "tail") ? key : [])));
+  const tails = new Set(alarms.filter(isTailRestore).map(({ account, stream }) => `${account}/${stream}`));
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
   const failedAt = failureTimes(facts);
@@ -105,9 +112,11 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     const failed = isOfOfflineLeaf ? unreachable : unanswered;
     const current = hasFailed ? failed : well;
     const usual = trouble ? unreadable : current;
-    const cut = onlyTails.has(key) && "history not restored";
-    const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null ? "deleted" : cut;
-    const { state, note } = fault ? { ...kinds[fault], ...(fault === "history" && closer && { note: closer }) } : usual;
+    const lossNote = unfinished.has(key) ? "restore unfinished" : stream.vanishedAt !== null && "deleted";
+    const worstFinding = fault
+      ? { ...kinds[fault], ...(fault === "history" && lossNote && { note: lossNote }) }
+      : usual;
+    const { state, note } = tails.has(key) && worstFinding.state !== "wrong" ? tailRestored : worstFinding;
     const accountName = nameOf(stream.account);
     return {
       ...stream,

@@ -32,7 +32,7 @@ it("puts a repository that cannot be read first, with the alarms that it causes"
   const problems = problemsOf(alarms, { code: "FILE_SYSTEM", message: full.text, hint: full.hint });
   assert.deepEqual(
     problems.map(({ title, details, folded }) => `${title} ${details.length} ${folded.length}`),
-    ["The repository cannot be read. 0 2", "B has no recent backup. 1 0"],
+    ["Cannot read the repository. 0 2", "B has no recent backup. 1 0"],
   );
 });
 

@@ -1,4 +1,4 @@
-import type { AlarmKind } from "../../../maintenance/overview/alarm.ts";
+import { type AlarmKind, isTailRestore } from "../../../maintenance/overview/alarm.ts";
 import { incidentText } from "../../../maintenance/overview/incident-text.ts";
 import { countText } from "../../../text/text.ts";
 import type { AlarmRow, ErrorDocument, PageState } from "../api.ts";
@@ -27,33 +27,33 @@ export interface Problem {
   readonly isTail?: true | undefined;
 }
 
-export const unreadableTitle = "The repository cannot be read.";
+export const unreadableTitle = "Cannot read the repository.";
 
 /** `who`: one stream by its name, or a number of streams. `has` agrees with it. */
 const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> = {
-  history: (who, has) => `${who} ${has} lost data.`,
-  consumer: (who) => `A consumer of ${who} skips messages.`,
-  site: () => "Somebody has to say which site these servers are.",
+  history: (who) => `Data loss in ${who}.`,
+  consumer: (who) => `A consumer of ${who} is skipping messages.`,
+  site: () => "Cannot determine which site the servers belong to.",
   unencrypted: () => "Backups are stored unencrypted.",
-  cluster: () => "The cluster is in trouble.",
+  cluster: () => "The cluster is unhealthy.",
   damaged: () => "The repository is damaged.",
-  unreadable: () => "The store refuses to give out backups.",
-  archived: () => "Backups are archived, and must be thawed first.",
-  expiring: () => "A lifecycle rule of the bucket will delete the backups.",
-  "no-locks": () => "The locks of the backups are not renewed.",
+  unreadable: () => "The storage backend is refusing to return backup data.",
+  archived: () => "Backups are in archive storage and must be thawed before a restore.",
+  expiring: () => "A bucket lifecycle rule will delete the backups.",
+  "no-locks": () => "Object locks on the backups are not being renewed.",
   "no-backup": () => "Backups are overdue.",
-  "no-shard": () => "A shard is not backing up.",
-  "no-access": () => "A part of the site cannot be backed up.",
+  "no-shard": () => "A shard is not running backups.",
+  "no-access": () => "Part of the site cannot be backed up.",
   "not-covered": () => "Some accounts are not backed up.",
   "stream-not-backed-up": (who, has) => `${who} ${has} no recent backup.`,
-  "not-followed": (who) => `Following of ${who} is stuck.`,
-  "failed-drill": (who) => `${who} did not come back in a drill.`,
-  differed: (who) => `Older backups of ${who} are not right.`,
-  "slow-restore": (who) => `${who} would take too long to restore.`,
-  "no-copy": () => "A copy of the backups is overdue.",
-  "no-verification": () => "A verification is overdue.",
+  "not-followed": (who) => `Continuous backup of ${who} is stalled.`,
+  "failed-drill": (who) => `The restore drill of ${who} failed.`,
+  differed: (who) => `Older backups of ${who} do not match the server.`,
+  "slow-restore": (who) => `Restoring ${who} would exceed the RTO.`,
+  "no-copy": () => "An off-site copy is overdue.",
+  "no-verification": () => "Repository verification is overdue.",
   "no-retention": () => "Old backups are not being deleted.",
-  "no-drill": () => "A drill is overdue.",
+  "no-drill": () => "A restore drill is overdue.",
 };
 
 /** A longer name would fill a phone's screen. The details have it. */
@@ -66,22 +66,22 @@ const isGone = ({ code }: Named): boolean => code === "vanished";
 
 /** One short sentence about the first alarm and the others of its kind. It has no text of an error. Pure. */
 export function titleOf(worst: Named, alarms: readonly Named[]): string {
-  const same = alarms.filter(({ kind }) => kind === worst.kind);
+  const same = alarms.filter((alarm) => alarm.kind === worst.kind && isTailRestore(alarm) === isTailRestore(worst));
   const count = new Set(same.map(streamOf)).size;
   const name = worst.stream ?? "";
   const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
-  if (same.every(({ code }) => code === "blocked")) return `A restore of ${who} has not ended.`;
+  if (same.every(({ code }) => code === "blocked")) return `A restore of ${who} did not finish.`;
   if (same.every(({ code }) => code === "unfinished" || code === "blocked"))
-    return `An undo or merge of ${who} has not ended.`;
+    return `An undo or merge of ${who} did not finish.`;
   // The deletion of a stream matters more than its earlier losses.
   if (new Set(same.filter(isGone).map(streamOf)).size === count) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
-  if (same.every(({ code }) => code === "tail")) return `The history of ${who} is not restored yet.`;
+  if (isTailRestore(worst)) return `Older messages of ${who} have not been restored yet.`;
   if (same.every(({ code }) => code === "damaged-replica")) return `A replica of ${who} is damaged.`;
   if (worst.code === "lost-disk") return "The cluster has lost messages.";
-  if (worst.kind === "failed-drill" && worst.stream === null) return "The site did not come back in a drill.";
+  if (worst.kind === "failed-drill" && worst.stream === null) return "The full-site restore drill failed.";
   if (worst.kind === "no-shard") {
     const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.subject} is`;
-    return `${shards} not backing up.`;
+    return `${shards} not running backups.`;
   }
   if (worst.kind === "no-access" && same.every(({ account }) => account !== null)) {
     const account = worst.accountName ?? worst.account ?? "";
@@ -134,7 +134,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   return {
     id,
     incident,
-    ...(group.every(({ code }) => code === "tail") && { isTail: true }),
+    ...(group.every(isTailRestore) && { isTail: true }),
     state,
     kind,
     cause,
