@@ -62,7 +62,7 @@ const usesConfiguredPolicy = (snapshots: readonly string[], flags: ForgetFlags):
   snapshots.length === 0 && !hasKeepFlag(flags) && Boolean(flags.dryRun || flags.stream);
 
 const noPolicy = (detail = ""): RelightError =>
-  new RelightError("USAGE", `no ${Flag.keep} option is given${detail}`, {
+  new RelightError("USAGE", `no ${Flag.keep} option specified${detail}`, {
     hint: hintWith`For example: ${exampleCommand()}`,
   });
 
@@ -99,7 +99,7 @@ const typedWords = (isWanted: (flag: string) => boolean): readonly string[] =>
 export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlags): void {
   if (usesConfiguredPolicy(snapshots, flags)) return;
   const fault = policyFault({ ...rulesOf(flags), only: snapshots.length > 0 ? snapshots : undefined });
-  if (fault === "both") throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);
+  if (fault === "both") throw new RelightError("USAGE", `specify either snapshots or ${Flag.keep} options, not both`);
   if (fault !== "no rule") return;
   if (hasKeepFlag(flags)) throw noPolicy();
   const preview = suggested`relight forget --dry-run`;
@@ -107,8 +107,8 @@ export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlag
   if (configured === null) throw noPolicy();
   const hint = configured
     ? hintWith`Preview the configured policy: ${preview}\n         Apply it: ${applyCommand(configured)}`
-    : hintWith`If a policy is recorded in the repository, preview it with ${preview}. Otherwise give one. For example: ${exampleCommand()}`;
-  throw new RelightError("USAGE", `no ${Flag.keep} option is given`, { hint });
+    : hintWith`If a policy is recorded in the repository, preview it with ${preview}. Otherwise specify a policy, for example: ${exampleCommand()}`;
+  throw new RelightError("USAGE", `no ${Flag.keep} option specified`, { hint });
 }
 
 interface SitePlan {
@@ -183,10 +183,9 @@ const readConfiguredPolicy = async (
   fileRetention ? fileRetention.read() : await readRecordedPolicy(site);
 
 async function warnOfUnmatchedPatterns(site: OfSite, policy: ConfiguredPolicy): Promise<void> {
-  for (const text of await describeUnmatchedPatterns(site, policy)) {
-    printWarning(`retention: ${text}\n`);
-    printMessage(`   hint: ${unmatchedPatternHint}\n`);
-  }
+  const warnings = await describeUnmatchedPatterns(site, policy);
+  for (const text of warnings) printWarning(`retention: ${text}\n`);
+  if (warnings.length > 0) printMessage(`   hint: ${unmatchedPatternHint}\n`);
 }
 
 function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | undefined): void {
@@ -196,7 +195,7 @@ function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | u
   const lines = [
     file ? `Retention policy from ${file.path}:` : "Retention policy recorded in the repository:",
     ...perStream.slice(0, maxLines).map((rules) => `  ${rules.match}: ${describeRules(rules)}`),
-    ...(omitted.length > 0 ? [`  ${shortCommaList(omitted)}: their own rules`] : []),
+    ...(omitted.length > 0 ? [`  ${shortCommaList(omitted)}: per-stream rules`] : []),
     `  ${perStream.length > 0 ? "other" : "all"} streams: ${describeRules(policy)}`,
   ];
   printMessage(`${lines.join("\n")}\n`);

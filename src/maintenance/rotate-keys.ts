@@ -38,16 +38,16 @@ export async function rotateKeys(
   const { config, keyRing, store } = repository;
   if (config.encryption === "none") {
     throw new RelightError("USAGE", `${store.address} is not encrypted`, {
-      hint: "Make a repository with a password, and use relight copy.",
+      hint: "Create an encrypted repository, then transfer the snapshots with `relight copy`.",
     });
   }
   keyRing.checkReads();
   await refuseLosingAnyKeys(repository);
   const others = await keyRing.others();
   if (others.length > 0 && !removeOthers && !dryRun) {
-    const message = `${countText(others.length, "other key")} would not open future backups: ${others.join(", ")}`;
+    const message = `${countText(others.length, "other key")} would lose access to future backups: ${others.join(", ")}`;
     throw new RelightError("USAGE", message, {
-      hint: `Pass ${Flag.removeOthers}, then give their owners new keys with relight key add.`,
+      hint: `Pass ${Flag.removeOthers}, then create replacement keys with \`relight key add\`.`,
     });
   }
   if (dryRun) return { id: null, removed: others, oldVersions: [] };

@@ -31,18 +31,18 @@ export function registerCopy(parent: Command): void {
         ])
         .summary("copy snapshots to another repository")
         .description(
-          "Copies all snapshots, or the named ones, to another repository, which has its own keys. Every message is verified\n" +
-            "during the copy. Data that the target already has is skipped, and an interrupted copy resumes.",
+          "Copies all snapshots, or the specified ones, to another repository with its own keys. Every message is verified\n" +
+            "during the copy. Data already in the destination is skipped, and an interrupted copy resumes where it stopped.",
         ),
     ),
   )
-    .addOption(dryRunOption("say what would be copied; change nothing"))
+    .addOption(dryRunOption("show what would be copied without copying anything"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
     .addHelpText(
       "after",
       `${examples("copy -r /backups/nats --to s3://vault/nats", "copy latest --to /mnt/offsite --to-password-file offsite.txt")}` +
-        "\nExit codes: 0 all copied, 3 some are damaged, 1 all are damaged, 12 wrong password, 10 no repository, 130 cancelled.\n",
+        "\nExit codes: 0 success, 1 all snapshots are damaged, 3 some snapshots are damaged, 10 repository not found,\n12 wrong password, 130 cancelled.\n",
     );
   command.action((snapshots: readonly string[], flags: Flags) => {
     const { dryRun = false } = flags;
@@ -53,7 +53,7 @@ export function registerCopy(parent: Command): void {
         const { copyRecordedPolicy } = await import("../../maintenance/retention/recorded-policy.ts");
         const [{ whole, sites }, target] = [await openSites(flags), await openTarget(flags)];
         if (target.config.encryption === "none" && sites[0]?.config.encryption !== "none")
-          warnOnce(`${target.store.address} is not encrypted, so the copies are stored in clear`);
+          warnOnce(`${target.store.address} is not encrypted, so the copied snapshots will be stored unencrypted`);
         const progress = showProgress();
         const copies = await Array.fromAsync(sites, (source) =>
           copySite(source, target, {
@@ -99,8 +99,8 @@ function copyRenderer(dryRun: boolean): Renderer<CopyResult & { readonly address
     eventJson: (result) => printJson({ type: "result", ...copiedSnapshotJson(result) }),
     text: ({ results, there, leftOut, address }) => {
       const copied = countText(results.length - errorsOf(results).length, "snapshot");
-      printText(`${copied} ${dryRun ? "to copy" : "copied"} to ${address}, ${there} there already\n`);
-      if (leftOut > 0) printText(`Left out: ${countText(leftOut, "snapshot")} with accepted damage\n`);
+      printText(`${dryRun ? "Would copy" : "Copied"} ${copied} to ${address} (${there} already present)\n`);
+      if (leftOut > 0) printText(`Skipped ${countText(leftOut, "snapshot")} with accepted damage\n`);
     },
     json: ({ results, there, leftOut }, exitCode) =>
       printSummary("copy", exitCode, {
@@ -121,7 +121,7 @@ interface TargetFlags {
 
 /** Adds the options that name a second repository and open it. */
 function addTargetOptions(command: Command): Command {
-  command.addOption(flagOption("toRepository", `the other repository: ${addressForms}`).makeOptionMandatory());
+  command.addOption(flagOption("toRepository", `destination repository: ${addressForms}`).makeOptionMandatory());
   return addTargetStoreOptions(command)
     .addOption(flagOption("toPasswordFile"))
     .addOption(flagOption("toPasswordCommand"))
@@ -138,6 +138,6 @@ function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
   };
   return openWhole(
     { repository: to, ...own, identity: toIdentity, limitUpload, limitDownload },
-    { isForBackups: true, source: { variable: "RELIGHT_TO_PASSWORD", question: `Password of ${to}: ` } },
+    { isForBackups: true, source: { variable: "RELIGHT_TO_PASSWORD", question: `Password for ${to}: ` } },
   );
 }

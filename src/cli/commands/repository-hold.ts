@@ -26,9 +26,9 @@ type Flags = RepositoryFlags & DryRunFlags;
 
 export function registerHold(parent: Command): void {
   const command = addRepositoryOptions(
-    parent.command("hold").argument("<snapshot>", "", snapshotName).summary("protect a snapshot from `forget`"),
+    parent.command("hold").argument("<snapshot>", "", snapshotName).summary("protect a snapshot from deletion"),
   )
-    .addOption(dryRunOption("say which snapshot would be held; change nothing"))
+    .addOption(dryRunOption("show which snapshot would be held without holding it"))
     .addOption(jsonOption())
     .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
   command.action((wanted: string, { dryRun = false, ...flags }: Flags) =>
@@ -42,8 +42,10 @@ export function registerHold(parent: Command): void {
           for (const id of ids) {
             printText(
               dryRun
-                ? `Would hold ${id}.\n`
-                : suggest(hintWith`Held ${id}. To end the hold: ${suggested`relight release ${id}`}\n`),
+                ? `Would place a hold on snapshot ${id}.\n`
+                : suggest(
+                    hintWith`Placed a hold on snapshot ${id}.\nTo remove the hold, run: ${suggested`relight release ${id}`}\n`,
+                  ),
             );
           }
         },
@@ -63,15 +65,16 @@ export function registerRelease(parent: Command): void {
     parent
       .command("release")
       .argument("[snapshot|stream]", "", shownName)
-      .summary("give up a hold, or the last backup before a loss")
+      .summary("remove a hold, or accept a stream's data loss")
       .description(
-        "For a snapshot, ends `relight hold`. For a stream (ORDERS or APP/ORDERS), gives up the backups that are kept because it was\n" +
-          "deleted, was created anew, went back or lost messages, and the last backup of a stream that the agent excludes.\n" +
-          "No other command gives those up. It also ends the listing of its consumers that were deleted or created again.",
+        "For a snapshot, removes the hold placed by `relight hold`. For a stream (ORDERS or APP/ORDERS), accepts the data\n" +
+          "loss, so that retention can delete the backups from before the stream was deleted, recreated, rolled back or lost\n" +
+          "messages. It also releases the last backup of an excluded stream, and the saved positions of deleted or recreated\n" +
+          "consumers. No other command releases these backups.",
       ),
   )
     .addOption(flagOption("lostIn"))
-    .addOption(dryRunOption("say what would be given up; change nothing"))
+    .addOption(dryRunOption("show what would be released without releasing anything"))
     .addOption(jsonOption())
     .addHelpText("after", examples("release 20261218T1736 -r /backups/nats", "release ORDERS --dry-run"));
   passSiteOptions(command).action(
@@ -81,7 +84,7 @@ export function registerRelease(parent: Command): void {
         : performCommand(command, {
             call: async () => {
               if (wanted === undefined)
-                throw new RelightError("USAGE", `name a snapshot, a stream, or an incident with ${Flag.lost}`);
+                throw new RelightError("USAGE", `specify a snapshot, a stream, or ${Flag.lost} with an incident ID`);
               return await release(await openRepository(flags), wanted, dryRun);
             },
             renderer: {
@@ -128,8 +131,8 @@ function releaseIncident(
       text: (plans) => {
         const messages = plans.flatMap(({ kept }) => kept).reduce((sum, one) => sum + one.messages, 0);
         const names = shortNameList(plans.map(({ entry }) => keyOf(entry)));
-        const what = `${countText(plans.length, "stream")}, with ${countText(messages, "message")}`;
-        printText(`${dryRun ? "Would release" : "Released"} the kept backups of ${what}: ${names}\n`);
+        const what = `${countText(plans.length, "stream")} (${countText(messages, "message")})`;
+        printText(`${dryRun ? "Would release" : "Released"} the retained backups of ${what}: ${names}\n`);
       },
       json: (plans, exitCode) =>
         printSummary("release", exitCode, { dry_run: dryRun, streams: plans.map(releaseJson) }),
@@ -138,27 +141,26 @@ function releaseIncident(
 }
 
 function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {
-  for (const id of ids)
-    printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
+  for (const id of ids) printText(`${dryRun ? "Would release" : "Released"} the hold on snapshot ${id}.\n`);
 }
 
 function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dryRun: boolean): void {
   const { account, stream } = entry;
   const who = consumers && consumerNames(consumers.map((name) => ({ name })));
   if (who)
-    printText(`${dryRun ? "Would release" : "Released"} the earlier position of ${who} of ${account}/${stream}.\n`);
+    printText(`${dryRun ? "Would release" : "Released"} the saved position of ${who} on ${account}/${stream}.\n`);
   if (kept.length === 0) {
-    if (!who) printText(`Nothing to release: no earlier ${stream} is kept.\n`);
+    if (!who) printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);
     return;
   }
-  printText(`${dryRun ? "Would release" : "Released"} the kept backups of ${account}/${stream}:\n`);
+  printText(`${dryRun ? "Would release" : "Released"} the retained backups of ${account}/${stream}:\n`);
   for (const { takenAt, messages, reason } of kept) {
     printText(`  ${countText(messages, "message")} as of ${takenAt}: ${reason}\n`);
   }
   const restore = suggested`relight restore latest ${account}/${stream} --at ${kept[0]?.takenAt} --as ${isGone ? undefined : `${stream}_BEFORE`}`;
   printText(
     dryRun
-      ? suggest(hintWith`To restore it first: ${restore}\n`)
-      : "`relight forget` may delete the snapshots that have them, and `relight prune` then frees the space.\n",
+      ? suggest(hintWith`To restore the backup before releasing it, run: ${restore}\n`)
+      : "`relight forget` can now delete these backups. Run `relight prune` afterwards to free the space.\n",
   );
 }

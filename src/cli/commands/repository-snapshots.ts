@@ -36,10 +36,10 @@ export function registerSnapshots(parent: Command): void {
     parent
       .command("snapshots")
       .argument("[streams...]", "", streamInRepository)
-      .summary("list the backup runs in a repository, or those of a stream"),
+      .summary("list snapshots, optionally filtered by stream"),
   )
-    .addOption(flagOption("limit", `list only the newest n; default on a terminal: ${shownOnTerminal}`))
-    .addOption(flagOption("all", "list all of them, also on a terminal").conflicts("limit"))
+    .addOption(flagOption("limit", `list only the n most recent snapshots (default on a terminal: ${shownOnTerminal})`))
+    .addOption(flagOption("all", "list all snapshots, even on a terminal").conflicts("limit"))
     .addOption(jsonOption());
   command.addHelpText("after", examples("snapshots -r /backups/nats", "snapshots ORDERS"));
   passSiteOptions(command).action((streams: readonly string[], flags: SnapshotsFlags) =>
@@ -71,7 +71,7 @@ export function registerShow(parent: Command): void {
   const show = parent
     .command("show")
     .argument("[snapshot]", "default: latest", snapshotName)
-    .summary("list the streams of a snapshot, or of `latest`")
+    .summary("list the streams in a snapshot")
     .addOption(flagOption("at"));
   const command = addRepositoryOptions(addShowSiteOptions(show)).addOption(jsonOption());
   command.addHelpText(
@@ -130,7 +130,7 @@ function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowS
           else if (!at) await printShardOnly(repository, snapshot);
         }
         if (shown.length > 1)
-          printMessage(`Each site has its own backups. To choose one, add ${Flag.site} and its name.\n`);
+          printMessage(`The repository contains multiple sites. Select one with ${Flag.site} <name>.\n`);
       },
     },
   });

@@ -19,13 +19,13 @@ export function registerRepositoryStats(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("stats")
-      .summary("show what a repository holds, and how it grows")
+      .summary("show repository size and growth")
       .description(
-        "Shows the original and stored size of the snapshots, the repository's growth, the space that a prune would free, the\n" +
-          "size and daily growth of the largest streams, and how many deleted messages are still stored. The messages themselves are not read.",
+        "Shows the original and stored size of the snapshots, repository growth, reclaimable space, the largest streams\n" +
+          "and the number of deleted messages that are still stored. Message data is not read.",
       )
-      .addOption(flagOption("limit", "show this many streams").default(10))
-      .addOption(jsonOption("one JSON document on stdout, with all streams")),
+      .addOption(flagOption("limit", "number of streams to show").default(10))
+      .addOption(jsonOption("print the result as JSON, including all streams")),
   );
   command.addHelpText("after", examples("stats -r /backups/nats"));
   command.action((flags: Flags) =>
@@ -49,16 +49,19 @@ function deletedRows({ deleted, streams }: RepositoryStats): readonly (readonly 
   const most = streams.filter((one) => one.deleted > 0).sort((a, b) => b.deleted - a.deleted);
   const rows: readonly (readonly [string, string | false])[] = [
     ["Deleted Messages", groupDigits(restorable + leftOver)],
-    ["Of Streams", most.length > 0 && shortCommaList(most.map((one) => `${one.stream} (${groupDigits(one.deleted)})`))],
-    ["Restorable", restorable > 0 && `${groupDigits(restorable)}, until their snapshots and moments are forgotten`],
-    ["Left Over", leftOver > 0 && `${groupDigits(leftOver)} beside other messages, until a repack and a prune`],
+    ["By Stream", most.length > 0 && shortCommaList(most.map((one) => `${one.stream} (${groupDigits(one.deleted)})`))],
+    ["Restorable", restorable > 0 && `${groupDigits(restorable)} (until their snapshots and recovery points expire)`],
+    ["In Shared Packs", leftOver > 0 && `${groupDigits(leftOver)} (until repacked and pruned)`],
     [
       "Not Counted",
       unlistedSince !== undefined &&
-        `${formatBytes(unlistedBytes)} that no snapshot lists may hold more. The oldest of it was stored on ${timeText(unlistedSince)}`,
+        `${formatBytes(unlistedBytes)} of unreferenced data may contain more (oldest: ${timeText(unlistedSince)})`,
     ],
-    ["Unfinished Runs", unfinishedBytes > 0 && `keep ${formatBytes(unfinishedBytes)} of that from a prune`],
-    ["Until Released", keptStreams.length > 0 && `earlier backups of ${shortCommaList(keptStreams)}`],
+    [
+      "Unfinished Runs",
+      unfinishedBytes > 0 && `${formatBytes(unfinishedBytes)} of the unreferenced data cannot be pruned yet`,
+    ],
+    ["Kept Until Released", keptStreams.length > 0 && `earlier backups of ${shortCommaList(keptStreams)}`],
     ["Held Snapshots", heldSnapshots.length > 0 && shortCommaList(heldSnapshots)],
   ];
   return rows.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
@@ -67,7 +70,7 @@ function deletedRows({ deleted, streams }: RepositoryStats): readonly (readonly 
 function renderStats(address: string, stats: RepositoryStats, limit: number): string {
   const { snapshots, streams, added, fullBytes, bytes, storedBytes, spareBytes, packs, log } = stats;
   const [first, last] = [snapshots[0], snapshots.at(-1)].map((id) => id?.replace(/\..*/, ""));
-  const ratio = storedBytes > 0 ? `, ${(fullBytes / storedBytes).toFixed(1)} times as much` : "";
+  const ratio = storedBytes > 0 ? ` (${(fullBytes / storedBytes).toFixed(1)}x the stored size)` : "";
   const overview = renderSections(`Repository ${address}`, [
     [
       "Content",
@@ -77,22 +80,22 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
           snapshots.length > 1 ? `${groupDigits(snapshots.length)}, ${first} to ${last}` : (first ?? "none"),
         ],
         ["Streams", groupDigits(streams.length)],
-        ["Messages", `${formatBytes(bytes)}, each counted once`],
+        ["Unique Messages", formatBytes(bytes)],
         ["Stored", `${formatBytes(storedBytes)} in ${countText(packs, "pack")}`],
-        ["As Full Copies", `${formatBytes(fullBytes)}${ratio}`],
-        ["A Prune Frees", formatBytes(spareBytes)],
+        ["As Full Backups", `${formatBytes(fullBytes)}${ratio}`],
+        ["Reclaimable", formatBytes(spareBytes)],
         ...(log
-          ? [["Followed Changes", `${formatBytes(log.bytes)} more, in ${countText(log.objects, "object")}`] as const]
+          ? [["Continuous Backup", `${formatBytes(log.bytes)} more in ${countText(log.objects, "object")}`] as const]
           : []),
       ],
     ],
-    ["Deleted on the server, and still stored", deletedRows(stats)],
+    ["Deleted on the server but still in the repository", deletedRows(stats)],
     [
-      "Added until the last snapshot",
+      "Growth up to the latest snapshot",
       [
-        ["In a Day", formatBytes(added.day)],
-        ["In a Week", formatBytes(added.week)],
-        ["In 30 Days", formatBytes(added.month)],
+        ["Last 24 Hours", formatBytes(added.day)],
+        ["Last 7 Days", formatBytes(added.week)],
+        ["Last 30 Days", formatBytes(added.month)],
       ],
     ],
   ]);

@@ -37,15 +37,16 @@ export function registerRepositoryVerify(parent: Command): void {
       .command("verify")
       .summary("check a repository for missing or damaged data")
       .description(
-        "Checks the snapshots and that no pack is missing, truncated or archived. With --read-data it also reads every message. With --against-live it\n" +
-          "also compares the last backups with the running streams, and the next backup repairs what differs.",
+        "Checks that all snapshots are readable and that no pack is missing, truncated or archived. --read-data also reads\n" +
+          "every message. --against-live also compares the latest backups with the live streams, and the next backup repairs\n" +
+          "any differences.",
       ),
   )
     .addOption(flagOption("readData"))
     .addOption(flagOption("subset"))
     .addOption(flagOption("acceptDamage").conflicts("shard"))
     .addOption(flagOption("againstLive"))
-    .addOption(flagOption("exclude", "with --against-live: leave out this stream; may be repeated"))
+    .addOption(flagOption("exclude", "skip this stream during --against-live (repeatable)"))
     .addOption(shardOption("verify"))
     .addOption(progressOption())
     .addOption(jsonOption())
@@ -55,7 +56,7 @@ export function registerRepositoryVerify(parent: Command): void {
         "verify -r /backups/nats --read-data",
         "verify -r /backups/nats --subset 5%",
         "verify -r /backups/nats --against-live --context prod",
-      )}\nExit codes: 0 nothing is wrong, 13 something is damaged or missing, 16 a stream has another history than its backup,\n3 a stream could not be compared or has no backup, or a shard did not run, 12 wrong password, 10 no repository,\n14 the server is unreachable, or the store has archived objects or refuses to give them out.\n`,
+      )}\nExit codes: 0 no errors, 3 a stream or shard was not backed up or could not be compared, 10 repository not found,\n12 wrong password, 13 damaged or missing data, 14 server unreachable or objects archived or inaccessible,\n16 a stream has diverged from its backup.\n`,
     );
   addSiteOptions(addConnectionOptions(command)).action((flags: Flags) =>
     performCommand(command, {
@@ -69,7 +70,7 @@ export function registerRepositoryVerify(parent: Command): void {
 
 function validate(command: Command, { exclude, againstLive }: Flags): void {
   if (againstLive) checkSiteFlags(command, { isWhole: true });
-  if (exclude && !againstLive) throw new RelightError("USAGE", `${Flag.exclude} needs ${Flag.againstLive}`);
+  if (exclude && !againstLive) throw new RelightError("USAGE", `${Flag.exclude} requires ${Flag.againstLive}`);
 }
 
 async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promise<Verification> {

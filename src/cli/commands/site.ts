@@ -27,7 +27,7 @@ interface Flags extends RepositoryFlags, DryRunFlags {
 }
 
 export function registerSite(parent: Command): void {
-  const site = parent.command("site").description("list the sites of a repository, and say which servers they are");
+  const site = parent.command("site").description("manage the sites (NATS deployments) in a repository");
   registerList(site);
   registerKeep(site);
   registerMove(site);
@@ -78,13 +78,13 @@ function registerKeep(parent: Command): void {
     parent
       .command("keep")
       .argument("<site>", "", parseSiteName)
-      .summary("say that a site stays on its servers, and is no other site")
+      .summary("confirm that a site stays on its current servers")
       .description(
-        "Answers a question about a site: it stays on its servers, and is a site of its own. Other servers that claim to be\n" +
-          "this site remain another one, with their backups. It asks no server, and changes no backup.",
+        "Resolves a site conflict by confirming that the site stays on its current servers. Other servers that claim to be\n" +
+          "this site remain a separate site and keep their backups. No server is contacted and no backup is changed.",
       ),
   )
-    .addOption(dryRunOption("say what would happen; change nothing"))
+    .addOption(dryRunOption("show the result without changing anything"))
     .addOption(jsonOption())
     .addHelpText("after", examples("site keep prod -r /backups/nats"));
   command.action((name: string, { dryRun = false, ...flags }: Flags) =>
@@ -95,9 +95,9 @@ function registerKeep(parent: Command): void {
       },
       renderer: {
         text: ({ servers, answered, dismissed }) => {
-          if (answered === 0) return printText(`No question about site ${name} is open. It is ${servers}.\n`);
-          printText(`Site ${name} ${dryRun ? "would stay" : "stays"} ${servers}.\n`);
-          if (dismissed.length > 0) printText(`The snapshots of ${nameList(dismissed)} stay in the repository.\n`);
+          if (answered === 0) return printText(`Site ${name} has no unresolved conflicts. Servers: ${servers}.\n`);
+          printText(`Site ${name} ${dryRun ? "would stay" : "stays"} on ${servers}.\n`);
+          if (dismissed.length > 0) printText(`The snapshots of ${nameList(dismissed)} remain in the repository.\n`);
         },
         json: (kept, exitCode) => printSummary("site keep", exitCode, { dry_run: dryRun, site: name, ...kept }),
       },
@@ -110,16 +110,15 @@ function registerMove(parent: Command): void {
     parent
       .command("move")
       .argument("<site>", "", parseSiteName)
-      .summary("say that a site now lives on these servers")
+      .summary("record that a site has moved to new servers")
       .description(
-        "Says that the servers which it connects to are this site from now on. Their backups then continue the site's, and\n" +
-          "what they lack is reported as lost. The servers that it leaves cannot take it back. It deletes no backup, and changes\n" +
-          "no stream.",
+        "Assigns the site to the servers you connect to. Their backups continue the site's history, and any data missing\n" +
+          "from them is reported as lost. The old servers cannot reclaim the site. No backup is deleted and no stream is changed.",
       ),
   )
     .addOption(flagOption("toOtherSite"))
     .addOption(yesOption())
-    .addOption(dryRunOption("say what would happen; change nothing"))
+    .addOption(dryRunOption("show the result without changing anything"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -132,16 +131,18 @@ function registerMove(parent: Command): void {
         call: (context) => move(context, site, { ...flags, dryRun }),
         renderer: {
           text: ({ servers, replaced, setAside, stillAside }) => {
-            printText(`Site ${site} ${dryRun ? "would be" : "is now"} ${servers}.\n`);
-            if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} stay in the repository.\n`);
+            printText(`${dryRun ? "Would move" : "Moved"} site ${site} to ${servers}.\n`);
+            if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} remain in the repository.\n`);
             if (setAside > 0) {
               printText(
-                `Set aside, as other servers made them: ${countText(setAside, "snapshot")} of ${site}. They stay listed, and restore by their ids.\n`,
+                `${dryRun ? "Would set" : "Set"} aside ${countText(setAside, "snapshot")} of ${site} taken from other servers. Set-aside snapshots can still be listed and restored by ID.\n`,
               );
             }
             if (stillAside) warnOnce(stillAsideText(site, stillAside));
             if (!dryRun && (stillAside || replaced.length + setAside > 0))
-              printText(`Back up now: until then, \`latest\` of ${site} is not the last backup of these servers.\n`);
+              printText(
+                `Run a backup now. Until then, \`latest\` for site ${site} does not refer to the most recent backup of the new servers.\n`,
+              );
           },
           json: ({ setAside, stillAside, ...moved }, exitCode) =>
             printSummary("site move", exitCode, {
@@ -157,7 +158,7 @@ function registerMove(parent: Command): void {
 }
 
 const stillAsideText = (site: string, id: string): string =>
-  `an earlier move has set aside backups of these servers. This move does not undo that. No undo reads them, and no backup of ${site} is compared with them. ${suggest(hintWith`To see what the last one has: ${suggested`relight show ${id}`}`)}`;
+  `backups of these servers were set aside by an earlier move and remain set aside. They are ignored by undo and by data loss detection for site ${site}. ${suggest(hintWith`To inspect the most recent one, run: ${suggested`relight show ${id}`}`)}`;
 
 async function move(context: CommandContext, name: string, flags: Flags) {
   const { command, signal, use } = context;
@@ -180,9 +181,9 @@ function registerRename(parent: Command): void {
       .command("rename")
       .argument("<site>", "", parseSiteName)
       .argument("<new-name>", "", parseSiteName)
-      .description("give a site another name"),
+      .description("rename a site"),
   )
-    .addOption(dryRunOption("check the names; change nothing"))
+    .addOption(dryRunOption("validate the names without renaming the site"))
     .addOption(jsonOption())
     .addHelpText("after", examples("site rename nats-0 prod -r /backups/nats"));
   command.action((name: string, newName: string, { dryRun = false, ...flags }: Flags) =>
@@ -192,7 +193,7 @@ function registerRename(parent: Command): void {
         await renameSite(await openWhole(flags), { name, newName, dryRun });
       },
       renderer: {
-        text: () => printText(`Site ${name} ${dryRun ? "would be" : "is now"} called ${newName}.\n`),
+        text: () => printText(`${dryRun ? "Would rename" : "Renamed"} site ${name} to ${newName}.\n`),
         json: (_, exitCode) => printSummary("site rename", exitCode, { dry_run: dryRun, site: newName }),
       },
     }),
@@ -207,11 +208,11 @@ function registerRemove(parent: Command): void {
       .argument("<site>", "", parseSiteName)
       .summary("delete all backups of a site")
       .description(
-        "Deletes all backups of one site, such as a backup of staging that was made by mistake. It asks first.",
+        "Deletes all backups of a site, for example a staging system that was backed up by mistake. Asks for confirmation.",
       ),
   )
     .addOption(yesOption())
-    .addOption(dryRunOption("say what would be deleted; change nothing"))
+    .addOption(dryRunOption("show what would be deleted without deleting anything"))
     .addOption(jsonOption())
     .addHelpText("after", examples("site remove staging -r /backups/nats"));
   command.action((name: string, { dryRun = false, ...flags }: Flags) => {
@@ -221,7 +222,7 @@ function registerRemove(parent: Command): void {
       call: async (context) => {
         const { removeSite } = await import("../../maintenance/sites/change-site.ts");
         const agree = (removal: Removal): Promise<void> =>
-          ask([`This deletes all backups of site ${name} for good: ${sizeOf(removal)}.`], flags, context.signal);
+          ask([`All backups of site ${name} will be permanently deleted (${sizeOf(removal)}).`], flags, context.signal);
         return await removeSite(context, await openWhole(flags), { name, dryRun, agree });
       },
       exitCode: ({ kept }) => (kept > 0 ? ExitCode.incomplete : ExitCode.ok),
@@ -229,7 +230,7 @@ function registerRemove(parent: Command): void {
         text: (removal) =>
           printText(
             removal.kept > 0
-              ? `The store has kept ${countText(removal.kept, "object")} of site ${name}. They are locked, or you lack the permission.\n`
+              ? `Failed to delete ${countText(removal.kept, "object")} of site ${name} (locked or permission denied).\n`
               : `${dryRun ? "Would remove" : "Removed"} site ${name}: ${sizeOf(removal)}\n`,
           ),
         json: (removal, exitCode) => printSummary("site remove", exitCode, { dry_run: dryRun, site: name, ...removal }),
@@ -242,9 +243,13 @@ function registerRemove(parent: Command): void {
 async function ask(lines: readonly string[], { yes }: Flags, signal: AbortSignal): Promise<void> {
   if (yes) return;
   if (!process.stdin.isTTY) {
-    throw new RelightError("USAGE", `${lines.join(" ")} There is no terminal to ask, so nothing was changed`, {
-      hint: `If you are sure, run it again with ${Flag.yes}.`,
-    });
+    throw new RelightError(
+      "USAGE",
+      `${lines.join(" ")} Cannot ask for confirmation without a terminal, so nothing was changed`,
+      {
+        hint: `Pass ${Flag.yes} to confirm.`,
+      },
+    );
   }
   if (!(await confirm(lines, signal))) throw new RelightError("CANCELLED", "nothing was changed");
 }

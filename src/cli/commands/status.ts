@@ -35,18 +35,17 @@ export function registerStatus(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("status")
-      .summary("say whether the backups are safe, and what is wrong")
+      .summary("show backup health and active alarms")
       .description(
-        "Prints the first sentence of the web UI, and every alarm with what to do. It reads only the repository, so it also\n" +
-          "works while the agent or the servers are down. For the servers, see `relight cluster status`.",
+        "Shows a backup health summary and all active alarms, with steps to resolve them. Reads only the repository, so it\n" +
+          "works even when the agent or the servers are down. For server health, use `relight cluster status`.",
       ),
   )
     .addOption(jsonOption())
     .addHelpText(
       "after",
       examples("status -r /backups/nats", "status --json") +
-        "\nExit codes: 0 all is safe, 3 something is due and nothing is lost, 1 something is wrong, 10 no repository,\n" +
-        "12 wrong password.\n",
+        "\nExit codes: 0 healthy, 1 critical alarm, 3 warnings only, 10 repository not found, 12 wrong password.\n",
     );
   command.action(async (flags: RepositoryFlags) => {
     // The exit code matters also to somebody who reads only the first line, so this does not end with its reader.
@@ -55,8 +54,8 @@ export function registerStatus(parent: Command): void {
       renderer,
       call: async (context): Promise<readonly SiteStatus[]> => {
         if (!flags.repository && !process.env.RELIGHT_REPOSITORY) {
-          throw new RelightError("USAGE", "no repository is named", {
-            hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: ${suggested`relight cluster status`}`,
+          throw new RelightError("USAGE", "no repository specified", {
+            hint: hintWith`Pass -r <location>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For server health, run: ${suggested`relight cluster status`}`,
           });
         }
         const { RepositoryView } = await import("../../agent/repository-view.ts");
@@ -128,7 +127,7 @@ const renderer: Renderer<readonly SiteStatus[]> = {
       if (site !== undefined && areMany) printSiteHeading(site, index);
       // Both sides of a claim have its alarm.
       printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) }, holds);
-      if (status.alarms.some(({ id }) => questions.has(id))) printText("The question and its answers are above.\n");
+      if (status.alarms.some(({ id }) => questions.has(id))) printText("See the site conflict above.\n");
       for (const { id, kind } of status.alarms) if (kind === "site") questions.add(id);
     }
   },
@@ -149,12 +148,12 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
     group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
   );
   const [worst, ...others] = foldByCause(problems, ({ kind, account, cause, cure: hint }) =>
-    cause && account ? `${kind} ${cause} ${hint}` : undefined,
+    account ? `${kind} ${cause} ${hint}` : undefined,
   );
   const details = ({ fault: { text, since, cure: hint }, same }: (typeof others)[number]): string =>
     [
       `${text}\n`,
-      same.length > 0 ? `  The same goes for ${shortNameList(same.map(subjectOf).sort())}.\n` : "",
+      same.length > 0 ? `  Also affects ${shortNameList(same.map(subjectOf).sort())}.\n` : "",
       since < at
         ? `  Since ${timeText(since)} (${spanText(Date.parse(at) - Date.parse(since), { inWords: true })} ago).\n`
         : "",
@@ -170,12 +169,12 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
   if (holds.length > 0)
     printText(suggest(hintWith`${summarizeHolds(holds)} For details: ${suggested`relight snapshots`}\n`));
   for (const one of others.slice(0, mostShown))
-    printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
+    printText(`\n${one.fault.state === "wrong" ? "Critical" : "Warning"}: ${details(one)}`);
   if (others.length > mostShown)
-    printText(`\nAnd ${countText(others.length - mostShown, "more problem")}, which ${Flag.json} lists.\n`);
+    printText(`\n${countText(others.length - mostShown, "more problem")} not shown. Use ${Flag.json} to list all.\n`);
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
-    const last = seenAt === null ? "has never run" : `not running since ${timeText(seenAt)}`;
+    const last = seenAt === null ? "never started" : `not running since ${timeText(seenAt)}`;
     printText(
       `Shard ${shard}: ${countText(streams, "stream")}, ${isRunning ? `running on ${host ?? "a new host"}` : last}\n`,
     );

@@ -34,9 +34,13 @@ const maxNotices = 5;
 
 export function renderForgetReport({ snapshots, streams, goneStreams }: ForgetReport, dryRun: boolean): string {
   if (streams === undefined) {
-    const forgotten = dryRun ? "would be forgotten" : "forgotten";
-    const rows = snapshots.map(({ id, kept, reasons }) => [id, kept ? "kept" : forgotten, reasons.join(", ")]);
-    return renderTable(["Snapshot", "", "Why"], rows);
+    const forgotten = dryRun ? "would be removed" : "removed";
+    const rows = snapshots.map(({ id, kept, reasons }) => [
+      id,
+      kept ? "kept" : forgotten,
+      reasons.map(reasonLabel).join(", "),
+    ]);
+    return renderTable(["Snapshot", "", "Reason"], rows);
   }
   const affected = streams.filter(({ removed }) => removed > 0);
   const backups = countText(sum(affected.map(({ removed }) => removed)), "backup");
@@ -46,9 +50,9 @@ export function renderForgetReport({ snapshots, streams, goneStreams }: ForgetRe
   return [
     renderStreams(streams, dryRun),
     dryRun
-      ? `Would remove ${backups}${ofStreams}, and delete ${deleted}.\n`
-      : `Removed ${backups}${ofStreams}, and deleted ${deleted}.\n`,
-    locked > 0 ? `The store refused to delete ${countText(locked, "snapshot")}.\n` : "",
+      ? `Would remove ${backups}${ofStreams} and delete ${deleted}.\n`
+      : `Removed ${backups}${ofStreams} and deleted ${deleted}.\n`,
+    locked > 0 ? `Failed to delete ${countText(locked, "snapshot")} (locked or permission denied).\n` : "",
     ...explainExtraBackups(streams, goneStreams),
   ].join("");
 }
@@ -57,11 +61,14 @@ const sum = (counts: readonly number[]): number => counts.reduce((total, count) 
 
 const listStreams = (streams: readonly StreamSummary[]): string => shortNameList(streams.map(keyOf), 2);
 
+/** The reasons are released JSON values, so only their labels can change. */
+const reasonLabel = (reason: string): string => (reason === "followed moments" ? "point-in-time recovery" : reason);
+
 function reasonsText({ reasons, beyondPolicy }: StreamSummary): string {
   // Every stream has a last backup, which is worth naming only if no rule keeps it.
   const isShown = (reason: string): boolean => reason !== "last backup of a stream" || beyondPolicy.has(reason);
   const shown = Object.entries(reasons).filter(([reason]) => isShown(reason));
-  return shown.map(([reason, count]) => `${reason} (${groupDigits(count)})`).join(", ");
+  return shown.map(([reason, count]) => `${reasonLabel(reason)} (${groupDigits(count)})`).join(", ");
 }
 
 /** Many streams are grouped by their outcome. Those that lose the most backups come first. */
@@ -80,7 +87,7 @@ function renderStreams(streams: readonly StreamSummary[], dryRun: boolean): stri
   });
   const counts = (dryRun ? ["Keep", "Remove"] : ["Kept", "Removed"]).map((title) => ({ title, numbers: true }));
   const omitted = groups.slice(maxRows).flat().length;
-  const rest = omitted > 0 ? `... and ${countText(omitted, "more stream")}. ${Flag.json} lists all.\n` : "";
+  const rest = omitted > 0 ? `... and ${countText(omitted, "more stream")}. Use ${Flag.json} to list all.\n` : "";
   return renderTable(["Stream", ...counts, "Kept by"], rows) + rest;
 }
 
@@ -103,12 +110,12 @@ function explainExtraBackups(
   return [
     ...explain(
       "held",
-      "Holds keep more backups of",
+      "Held snapshots retain additional backups of",
       ({ beyondPolicy }) => `Release each hold: ${release(beyondPolicy.get("held"))}`,
     ),
     ...explain(
       "before a loss",
-      "An open data loss keeps an earlier backup of",
+      "Unresolved data loss prevents removing an earlier backup of",
       (example) => `Restore the lost data, or accept the loss: ${release(keyOf(example))}`,
     ),
     ...explain("last backup of a stream", "Retention never removes the last backup of", (example) =>
@@ -118,9 +125,9 @@ function explainExtraBackups(
     ),
     ...explain(
       "followed moments",
-      "The follower's log needs more backups of",
+      "Point-in-time recovery requires additional backups of",
       () =>
-        `Add ${Flag.keepMoments} 0 to give up point-in-time restores. The log expires once a later backup covers it.`,
+        `Add ${Flag.keepMoments} 0 to discard point-in-time recovery data. The data expires once a later backup covers it.`,
     ),
   ];
 }
@@ -140,15 +147,15 @@ export function printForgetNotices(
   const example = protectedRules[0]?.streams[0];
   if (example !== undefined) {
     printNotice({
-      text: `these streams also keep what their configured retention keeps:${describe(protectedRules)}`,
-      hint: hintWith`To override it, name the stream: ${overrideCommand(example)}`,
+      text: `the configured retention rules still apply to these streams:${describe(protectedRules)}`,
+      hint: hintWith`To override a stream's rules, select the stream explicitly: ${overrideCommand(example)}`,
     });
   }
   if (overriddenRules.length > 0)
-    printWarning(`${Flag.stream} overrides the configured retention, which keeps more:${describe(overriddenRules)}\n`);
+    printWarning(`${Flag.stream} overrides these longer retention rules:${describe(overriddenRules)}\n`);
   if (changesFormat) {
     printWarning(
-      `retention per stream ${dryRun ? "would change" : "has changed"} the repository's format. Relight 1.2.0 and earlier will refuse this repository, so upgrade every host that uses it.\n`,
+      `per-stream retention ${dryRun ? "would upgrade" : "upgraded"} the repository to a format that Relight 1.2.0 and earlier cannot open. Upgrade Relight on every host that uses the repository.\n`,
     );
   }
 }

@@ -37,8 +37,8 @@ export function printQuestions(questions: readonly OpenQuestion[]): void {
 /** For a command that reads a site's backups while other servers claim that site. */
 export function printClaims(questions: readonly OpenQuestion[]): void {
   for (const { asker, other } of questions.filter(({ kind }) => kind === "claim")) {
-    const hint = hintWith`The backups of the second are in site ${asker.name}. See: ${suggested`relight site ls`}`;
-    printWarning(`there are two claims to site ${other?.name}. ${suggest(hint)}\n`);
+    const hint = hintWith`Backups of the second deployment are stored as site ${asker.name}. To list the sites, run: ${suggested`relight site ls`}`;
+    printWarning(`two deployments claim to be site ${other?.name}. ${suggest(hint)}\n`);
   }
 }
 
@@ -60,7 +60,7 @@ export function printRoute({ from, to, servers, isAcross, isOnlySite, others, ne
   else printMessage(`From site ${from} to ${isAcross ? `site ${to}` : "the same site"}: ${servers}.\n`);
   // Newer ones get a warning of their own.
   const older = others.filter((name) => !newerSites.some(({ site }) => site === name));
-  if (older.length > 0) printMessage(`The backups of ${shortNameList(older)} are used only with ${Flag.site}.\n`);
+  if (older.length > 0) printMessage(`To use the backups of ${shortNameList(older)} instead, pass ${Flag.site}.\n`);
 }
 
 /** Begins the part of one site in the output of a command that covers several. */

@@ -20,7 +20,7 @@ export async function printSite(site: SiteRecord, entries: readonly StreamName[]
     const lacking = streams.filter((key) => !stored.has(key)).length;
     const notes = [
       ...(id === site.systemAccount ? ["system account"] : []),
-      ...(vanishedAt ? [`gone since ${timeText(vanishedAt)}`] : []),
+      ...(vanishedAt ? [`missing since ${timeText(vanishedAt)}`] : []),
       ...(lacking > 0 ? [`${groupDigits(lacking)} without a backup`] : []),
     ];
     const used = domains.flatMap(({ domain, streams }) => (domain !== null && streams.length > 0 ? domain : []));
@@ -37,12 +37,12 @@ export async function printSite(site: SiteRecord, entries: readonly StreamName[]
     ...(system?.jwt ? [`system_account: ${system.id}\nresolver_preload {\n  ${system.id}: ${system.jwt}\n}\n`] : []),
   ];
   await writeStdout(
-    `The site since ${timeText(site.time.toISOString())}\n\n${site.servers.map((one) => serverText(one, names)).join("\n")}\n`,
+    `Site configuration recorded at ${timeText(site.time.toISOString())}\n\n${site.servers.map((one) => serverText(one, names)).join("\n")}\n`,
   );
   const table = [...renderPages(["Account", "Streams", "Domains", ""], [rows])].join("");
   // Scripts cut the configuration out from the first line that begins with "operator".
   await writeStdout(/^operator/m.test(table) ? table.replace(/^(?=.)/gm, " ") : table);
-  if (trust.length > 0) await writeStdout(`\nFor the configuration of each server:\n\n${trust.join("")}`);
+  if (trust.length > 0) await writeStdout(`\nAdd to the configuration of each server:\n\n${trust.join("")}`);
 }
 
 function serverText(
@@ -50,7 +50,7 @@ function serverText(
   names: AccountNames,
 ): string {
   const space =
-    jetstream && `${formatBytes(jetstream.maxStorage)} of files, ${formatBytes(jetstream.maxMemory)} of memory`;
+    jetstream && `${formatBytes(jetstream.maxStorage)} file storage, ${formatBytes(jetstream.maxMemory)} memory`;
   const facts = [
     ...(cluster ? [`cluster: ${cluster}`] : []),
     ...(domain ? [`domain: ${domain}`] : []),
@@ -58,8 +58,8 @@ function serverText(
     `JetStream: ${space ?? "off"}`,
     ...settingLines(settings, ""),
     ...leaves.map((leaf) => {
-      const where = leaf.domain === null ? "" : ` with the domain ${leaf.domain}`;
-      return `leaf node: ${leaf.name ?? "one"}${where}, for the account ${names.nameOf(leaf.account)}`;
+      const where = leaf.domain === null ? "" : `, domain ${leaf.domain}`;
+      return `leaf node: ${leaf.name ?? "unnamed"}${where}, account ${names.nameOf(leaf.account)}`;
     }),
   ];
   return `Server ${name}, version ${version}\n${facts.map((line) => `  ${line}\n`).join("")}`;
@@ -76,7 +76,7 @@ export function printWrittenConfigs(directory: string, files: readonly WrittenCo
   const rows = files.map(({ name, version, isKept }) => [
     name,
     version || "unknown",
-    isKept ? "not replaced: it was there, and differs" : "",
+    isKept ? "skipped (a different file already exists)" : "",
   ]);
   const lacks = Map.groupBy(
     files.flatMap(({ name, lacks }) => lacks.map((text) => ({ name, text }))),
@@ -85,12 +85,12 @@ export function printWrittenConfigs(directory: string, files: readonly WrittenCo
   const items = [...lacks].map(([text, own]) => `  ${shortCommaList(own.map(({ name }) => name))}: ${text}\n`);
   printText(
     [
-      `The configuration of ${countText(files.length, "server")} is in ${directory}.\n`,
+      `Configuration for ${countText(files.length, "server")} saved in ${directory}.\n`,
       renderTable(["File", "nats-server", ""], rows),
       ...(items.length > 0 ? [`To do:\n${items.join("")}`] : []),
-      "The files have the old addresses and directories. Change those that differ now.\n" +
-        "No server tells a key for its store or a default_sentinel. Add those you had.\n" +
-        "Start each server in that directory, with nats-server -c FILE.\n",
+      "Update any addresses and directories that have changed since the backup.\n" +
+        "JetStream encryption keys and default_sentinel are not backed up. Add them if used.\n" +
+        "Start each server from the output directory with nats-server -c FILE.\n",
     ].join("\n"),
   );
 }

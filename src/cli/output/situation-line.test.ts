@@ -36,37 +36,37 @@ const lost: Situation = {
 
 describe("the situation in one line", () => {
   it("says that all is well", () => {
-    assert.equal(lineOf({ servers: three, streams: [whole()] }), "All is well: 3 servers, 1 stream.");
+    assert.equal(lineOf({ servers: three, streams: [whole()] }), "The cluster is healthy: 3 servers, 1 stream.");
   });
 
   it("does not say so if a healthy stream holds less than its backup", () => {
     const request = sketchRequest({ servers: three, streams: [whole()] });
     const line = situationLine({ ...request, plan: planCluster(request), missing: ["APP/ORDERS"] });
-    assert.equal(line, "Messages of APP/ORDERS are missing.");
+    assert.equal(line, "Messages are missing from APP/ORDERS.");
   });
 
   it("says which server is down, and that waiting loses no stored message", () => {
     const silent = { servers: withSpare, streams: [shortOfN3()], ledger: rememberingServer("n3", 25_000, null) };
     assert.match(
       lineOf(silent) ?? "",
-      /^n3 is down: 1 stream is short of a replica\. Relight would wait for n3 until \d\d:\d\d UTC\. Waiting loses no stored message\.$/,
+      /^n3 is down: 1 stream is under-replicated\. Relight would wait for n3 until \d\d:\d\d UTC\. No stored messages will be lost by waiting\.$/,
     );
   });
 
   it("names the steps when backups have everything", () => {
     assert.equal(
       lineOf({ ...lost, backups: [backup("ONE")] }, true),
-      "n3 is down: 1 stream is gone, 1 is short of a replica. Relight will remove n3 and restore 1 stream from backups. The backups have all that Relight has seen.",
+      "n3 is down: 1 stream is missing, 1 is under-replicated. Relight will remove n3 and restore 1 stream from backups. The backups contain all known messages.",
     );
   });
 
   it("names what is lost without a backup, with an old one, and after --allow-loss", () => {
-    assert.match(lineOf(lost) ?? "", /Without a backup or their disks these are lost: APP\/ONE\.$/);
+    assert.match(lineOf(lost) ?? "", /Unrecoverable without a backup or the original disks: APP\/ONE\.$/);
     const words = { gone: ["n3"], released: ["APP/ONE"] };
-    assert.match(lineOf({ ...lost, words }) ?? "", /Lost for good, as released: APP\/ONE\.$/);
+    assert.match(lineOf({ ...lost, words }) ?? "", /Permanently lost \(loss accepted\): APP\/ONE\.$/);
     assert.match(
       lineOf({ ...lost, words, backups: [backup("ONE", 400)] }) ?? "",
-      /Their backups lack the newest messages of APP\/ONE\.$/,
+      /The backups do not contain the newest messages of APP\/ONE\.$/,
     );
   });
 
@@ -83,7 +83,7 @@ describe("the situation in one line", () => {
     const removed = { ...lost, servers: ["n1", "n2"], streams: [unanswered("ONE")], words: { released: ["APP/ONE"] } };
     assert.match(
       lineOf({ ...removed, ledger: rememberingServer("n3", 90_000, 60_000) }) ?? "",
-      /would delete 1 lost stream\. Lost for good, as released: APP\/ONE\.$/,
+      /would delete 1 lost stream\. Permanently lost \(loss accepted\): APP\/ONE\.$/,
     );
   });
 

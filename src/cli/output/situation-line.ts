@@ -32,7 +32,7 @@ export function situationLine({
   if (plan.outlook === "hold") return null;
   const status = clusterStatus(clusterState, ledger);
   const problem = problemText(status, clusterState);
-  const lack = missing.length > 0 ? `Messages of ${shortNameList(missing, 3)} are missing` : null;
+  const lack = missing.length > 0 ? `Messages are missing from ${shortNameList(missing, 3)}` : null;
   if (plan.steps.length === 0) return readableTimes(`${problem ?? lack ?? healthyText(status)}.`);
   const view = bareView(clusterState, plan.plannedAt, ledger);
   const parts = [problem, actionText(plan, applied), lossText(plan, view, missing)];
@@ -40,24 +40,24 @@ export function situationLine({
 }
 
 const healthyText = ({ servers, streams }: ClusterStatus): string =>
-  `All is well: ${countText(servers.length, "server")}, ${countText(streams.length, "stream")}`;
+  `The cluster is healthy: ${countText(servers.length, "server")}, ${countText(streams.length, "stream")}`;
 
 const effects: readonly (readonly [StreamState, one: string, many: string])[] = [
-  ["gone", "is gone", "are gone"],
-  ["no-quorum", "has lost its quorum", "have lost their quorum"],
+  ["gone", "is missing", "are missing"],
+  ["no-quorum", "has lost quorum", "have lost quorum"],
   ["no-leader", "has no leader", "have no leader"],
-  ["short", "is short of a replica", "are short of a replica"],
-  ["unknown", "cannot be judged", "cannot be judged"],
+  ["short", "is under-replicated", "are under-replicated"],
+  ["unknown", "is in an unknown state", "are in an unknown state"],
 ];
 
-/** "n3 is down: 4 streams are gone, 10 are short of a replica"; null when all is well. */
+/** "n3 is down: 4 streams are missing, 10 are under-replicated"; null when all is well. */
 function problemText({ meta, servers, streams, light }: ClusterStatus, { later }: ClusterState): string | null {
   const down = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
   const causes = [
     ...(down.length > 0 ? [`${shortNameList(down)} ${down.length === 1 ? "is" : "are"} down`] : []),
     ...(meta.state === "no-leader" ? ["the meta group has no leader"] : []),
     ...(meta.state === "no-quorum" ? ["the meta group has no quorum"] : []),
-    ...(meta.state === "unavailable" ? ["JetStream does not list its streams"] : []),
+    ...(meta.state === "unavailable" ? ["JetStream cannot list streams"] : []),
   ];
   const counted = effects.flatMap(([state, one, many]) => {
     const count = streams.filter((stream) => stream.state === state).length;
@@ -79,7 +79,7 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
 function actionText(plan: ClusterPlan, applied: boolean): string {
   const { steps, outlook } = plan;
   const would = applied ? "Relight will" : "Relight would";
-  if (outlook === "blocked") return "Relight can do nothing until a person has decided: see the end";
+  if (outlook === "blocked") return "Recovery requires an operator decision (see below)";
   if (outlook === "wait") {
     const [first] = steps;
     const until = first?.until ? ` until ${first.until.slice(11, 16)} UTC` : "";
@@ -131,20 +131,20 @@ function lossText({ steps, outlook }: ClusterPlan, view: View, missing: readonly
   );
   const consumers = findConsumersAtRisk(view, removed).map(({ key, name }) => `${key} > ${name}`);
   const losses = [
-    ...(open.size > 0 ? [`Without a backup or their disks these are lost: ${shortNameList([...open], 3)}`] : []),
-    ...(released.length > 0 ? [`Lost for good, as released: ${shortNameList(released, 3)}`] : []),
+    ...(open.size > 0 ? [`Unrecoverable without a backup or the original disks: ${shortNameList([...open], 3)}`] : []),
+    ...(released.length > 0 ? [`Permanently lost (loss accepted): ${shortNameList(released, 3)}`] : []),
     ...(lacking.length > 0
-      ? [`Their backups lack the newest messages of ${shortNameList(lacking.map(keyOf), 3)}`]
+      ? [`The backups do not contain the newest messages of ${shortNameList(lacking.map(keyOf), 3)}`]
       : []),
     ...(unavailable.length > 0 && outlook !== "wait"
       ? [`No running server has a replica of ${shortNameList(unavailable, 3)}`]
       : []),
-    ...(incomplete.length > 0 && outlook !== "wait" ? [`Messages of ${shortNameList(incomplete, 3)} are missing`] : []),
-    ...(consumers.length > 0 ? [`The removal resets these consumers: ${shortNameList(consumers, 3)}`] : []),
+    ...(incomplete.length > 0 && outlook !== "wait"
+      ? [`Messages are missing from ${shortNameList(incomplete, 3)}`]
+      : []),
+    ...(consumers.length > 0 ? [`Removing the server will reset these consumers: ${shortNameList(consumers, 3)}`] : []),
   ];
   if (losses.length > 0) return losses.join(". ");
-  if (outlook === "wait") return "Waiting loses no stored message";
-  return restores.length > 0
-    ? "The backups have all that Relight has seen"
-    : "Nothing that Relight knows of would be lost";
+  if (outlook === "wait") return "No stored messages will be lost by waiting";
+  return restores.length > 0 ? "The backups contain all known messages" : "No known data would be lost";
 }

@@ -22,9 +22,9 @@ export function storeReportText({ store, versions, trials, folder, left }: Store
   });
   const cleaned =
     left === 0
-      ? `Its objects are deleted${versions ? ", but stay as old versions" : ""}.`
-      : `${left === null ? "Objects may be" : countText(left, "object")} left in ${folder}/, for a later prune.`;
-  const kind = `Store: ${store}${versions === undefined ? "" : versions ? ", with versions" : ", without versions"}`;
-  const heading = "This report names no bucket, host or user. You can paste it into a bug:";
+      ? `Test objects were deleted${versions ? ", but remain as noncurrent versions" : ""}.`
+      : `${left === null ? "Test objects may be" : countText(left, "test object")} left in ${folder}/ until a later prune.`;
+  const kind = `Store: ${store}${versions === undefined ? "" : versions ? ", versioning enabled" : ", versioning disabled"}`;
+  const heading = "Safe to paste into a bug report (contains no bucket, host or user names):";
   return ["", heading, "", "```", reportTool(), kind, ...lines, cleaned, "```", ""].join("\n");
 }

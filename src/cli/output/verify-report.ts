@@ -47,16 +47,14 @@ export const verifyRenderer = (shard: Shard | undefined): Renderer<Verification,
 
 function printCompared(streams: readonly LiveStream[], isReported: boolean): void {
   const same = streams.filter((one) => one.verdict === "ok" && liveLines(one) === "").length;
-  printText(
-    `${countText(streams.length, "stream")} compared with the last backup, ${groupDigits(same)} without a change\n`,
-  );
+  printText(`Compared ${countText(streams.length, "stream")} with the latest backup: ${groupDigits(same)} unchanged\n`);
   if (!streams.some(({ verdict }) => verdict === "damaged")) return;
   if (isReported) {
-    printText("The next backup stores the damaged streams again.\n");
+    printText("The next backup will re-upload the damaged streams.\n");
     return;
   }
-  printText("The next backup does not learn of this, because the repository is read-only here.\n");
-  printText(suggest(hintWith`Repair it with: ${suggested`relight backup --compare-within 0`}\n`));
+  printText("The next backup will not repair the damage, because this run could not record it (read-only access).\n");
+  printText(suggest(hintWith`Repair the backups with: ${suggested`relight backup --compare-within 0`}\n`));
 }
 
 function printVerified(
@@ -69,19 +67,20 @@ function printVerified(
   for (const one of unavailable) {
     const label = one.code === "OBJECT_ARCHIVED" ? "ARCHIVED" : "NOT READ";
     const more =
-      one.objects.length > 1 ? `         the same for ${countText(one.objects.length - 1, "more object")}\n` : "";
+      one.objects.length > 1 ? `         also affects ${countText(one.objects.length - 1, "more object")}\n` : "";
     printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
   const counts = `${ofShard(shard)}${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
-  const whole = lacksShard || lifecycle?.expiry ? "Nothing is damaged" : "Nothing is wrong";
-  const nothing = accepted.length > 0 ? "No new damage" : whole;
+  const whole = lacksShard || lifecycle?.expiry ? "No damage found" : "No errors found";
+  const nothing = accepted.length > 0 ? "No new damage found" : whole;
   const verdict = findingsText({ damages, unavailable }) || nothing + (lacksShard ? ", but a shard did not run" : "");
   printText(`${verdict} (${counts})\n`);
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
   printText(suggest(damageAdvice(damages.filter(({ code }) => code !== "OBJECT_OVERWRITTEN"))));
   if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {
     printText(
-      "The next backup stores again what the streams still have. Keep the repository out of rules that archive objects.\n",
+      "The next backup will re-upload archived messages that are still on the server.\n" +
+        "Exclude the repository from lifecycle rules that archive objects.\n",
     );
   }
 }
@@ -94,27 +93,27 @@ export function damageAdvice(damages: readonly Damage[]): Hint {
   const advice: Hint[] = [];
   if (has("sites/")) {
     advice.push(
-      hintWith`That is a record of the site. The next backup of all accounts stores what the\nservers still have.\n`,
+      hintWith`A site configuration record is damaged. The next backup of all accounts will\nsave the servers' current configuration.\n`,
     );
   }
-  if (has("keys/")) advice.push(hintWith`Remove the damaged key with relight key remove, and add a new one.\n`);
+  if (has("keys/")) advice.push(hintWith`Remove the damaged key with relight key remove, then add a new key.\n`);
   if (unreadable.length > 0) {
     advice.push(
-      hintWith`A snapshot that cannot be read restores nothing, and stops prunes. Put back its\n`,
-      hintWith`file if you have an exact copy. Otherwise delete it:\n`,
+      hintWith`An unreadable snapshot cannot be restored and blocks prune. Replace the file if\n`,
+      hintWith`you have an exact copy. Otherwise delete the snapshot:\n`,
       ...unreadable.map((id) => hintWith`  ${suggested`relight forget ${id}`}\n`),
     );
   }
   if (has("packs/")) {
     advice.push(
-      hintWith`The next backup stores the damaged messages again, if the streams still have\n`,
-      hintWith`them. Keep the snapshots: their other streams restore as before, and a restore\n`,
-      hintWith`with ${Flag.salvage} gets what is left of a damaged stream.\n`,
+      hintWith`The next backup will re-upload damaged messages that are still on the server.\n`,
+      hintWith`Keep the affected snapshots: their other streams can still be restored, and\n`,
+      hintWith`restore ${Flag.salvage} recovers the readable part of a damaged stream.\n`,
     );
   }
   if (objects.some((object) => !/^(?:keys\/|snapshots\/\d)/.test(object))) {
     advice.push(
-      hintWith`To end the alarm, accept the damage. That deletes nothing:\n`,
+      hintWith`To clear the alarm without deleting anything, accept the damage:\n`,
       hintWith`  ${suggested`relight verify --accept-damage`}\n`,
     );
   }
@@ -125,7 +124,7 @@ function userLines({ streams, snapshots }: Pick<Damage, "streams" | "snapshots">
   if (streams.length === 0) return "";
   const last = snapshots.at(-1);
   const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots, up to ${last}`;
-  return `         needed by ${shortNameList(streams)}\n         ${where}\n`;
+  return `         used by ${shortNameList(streams)}\n         ${where}\n`;
 }
 
 const words: Readonly<Record<LiveStream["verdict"], string>> = {
@@ -133,7 +132,7 @@ const words: Readonly<Record<LiveStream["verdict"], string>> = {
   new: "new     ",
   damaged: "DAMAGED ",
   diverged: "DIVERGED",
-  unproven: "UNPROVEN",
+  unproven: "UNKNOWN ",
 };
 
 /** Returns no lines if nothing changed since the backup. */

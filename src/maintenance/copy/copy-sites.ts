@@ -133,17 +133,17 @@ async function hasMovedAway(target: Repository, copy: KnownSite, { source, site 
 const movedAway = (copy: KnownSite, original: KnownSite, target: Repository): RelightError =>
   new RelightError(
     "SITE_MISMATCH",
-    `in ${target.store.address}, site ${copy.name} has moved to ${serversText(currentServers(copy))}, but these backups are of ${serversText(currentServers(original))}`,
+    `site ${copy.name} in ${target.store.address} has moved to ${serversText(currentServers(copy))}, but the backups to copy are from ${serversText(currentServers(original))}`,
     {
       context: { site: original.name },
-      hint: hintWith`Copy them into another repository. Or, on the servers that are ${original.name} now, tell this repository so: ${suggested`relight site move ${original.name}`}`,
+      hint: hintWith`Copy the backups to a different repository. Or connect to the current servers of site ${original.name} and record the move in the source repository: ${suggested`relight site move ${original.name}`}`,
     },
   );
 
 /** For a copy that has stored a site under another name, because the target has a site of that name. Pure. */
 export const otherNameText = ({ site }: Repository, { site: copy, store }: Repository): string | undefined =>
   site && copy?.name === `${site.name}-${copy?.number}`
-    ? `${store.address} has another site called ${site.name}, so these backups are site ${copy.name} there. Restore them with ${Flag.site} ${copy.name}`
+    ? `${store.address} already contains a different site named ${site.name}, so the backups are stored as site ${copy.name}. Restore them with ${Flag.site} ${copy.name}`
     : undefined;
 
 /** Pure. */

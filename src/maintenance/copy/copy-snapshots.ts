@@ -63,7 +63,7 @@ const defaultNoteAfterBytes = 128 * 1024 * 1024;
 export async function copySnapshots(source: Repository, target: Repository, options: CopyOptions): Promise<CopyResult> {
   if (source.config.id === target.config.id) {
     throw new RelightError("USAGE", `${source.store.address} and ${target.store.address} are the same repository`, {
-      hint: `Make another one with relight init, and name it with ${Flag.toRepository}.`,
+      hint: `Create a second repository with \`relight init\`, and pass its location with ${Flag.toRepository}.`,
     });
   }
   if (!options.dryRun) await copyCorrections(source, target);

@@ -27,9 +27,9 @@ export async function refuseToHideBackups(source: Repository, target: Repository
   }
   if (missed.size === 0) return;
   const [site, { address, flags = [] }] = [target.site?.name ?? "", target.store];
-  const text = `${address} has newer backups of ${shortNameList([...missed])} than the servers were restored from, and this copy would hide them`;
+  const text = `${address} contains backups of ${shortNameList([...missed])} that are newer than the restored data. Copying would hide those backups`;
   throw new RelightError("SITE_MISMATCH", text, {
     context: { site },
-    hint: hintWith`First back the servers up there, which reports what they lack: ${suggested`relight backup --site ${site} -r ${address} ${{ typed: flags }}`}`,
+    hint: hintWith`Back up the servers to the destination repository first, to detect any missing messages: ${suggested`relight backup --site ${site} -r ${address} ${{ typed: flags }}`}`,
   });
 }

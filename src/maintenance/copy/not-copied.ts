@@ -12,7 +12,7 @@ export async function otherSitesText(whole: Repository, copied: readonly Reposit
     .map(({ name }) => name);
   if (others.length === 0) return undefined;
   const flags = nameList(others.map((name) => `${Flag.site} ${name}`));
-  return `this copies only the site of the agent's file. To copy the rest of the repository, repeat the command with ${flags}${others.length > 1 ? ", one site at a time" : ""}`;
+  return `only the site in the configuration file is copied. To copy the other sites, rerun the command with ${flags}${others.length > 1 ? ", one site at a time" : ""}`;
 }
 
 /** Names the copied snapshots that are held in the source. Holds are not copied, so that one release ends a hold. */
@@ -21,5 +21,5 @@ export async function holdsText(source: Repository, results: readonly CopiedSnap
   const held = await heldSnapshots(source);
   const ids = results.map(({ id }) => id).filter((id) => held.has(id));
   if (ids.length === 0) return undefined;
-  return `holds are not copied, so retention in the copy may delete ${shortNameList(ids)}. To prevent that, run relight hold there too`;
+  return `holds are not copied, so retention in the destination may delete ${shortNameList(ids)}. To prevent this, also run relight hold on the destination repository`;
 }

@@ -59,8 +59,8 @@ export async function describeSite(
   const entries = [...Array.from(states.values(), ({ entry }) => entry), ...expired];
   const site = await siteAt(repository, wanted);
   if (site) return { site, entries };
-  throw new RelightError("USAGE", "the repository has no record of the site", {
-    hint: `Only a backup with ${Flag.allAccounts} makes one.`,
+  throw new RelightError("USAGE", "no site configuration found in the repository", {
+    hint: `Run a backup with ${Flag.allAccounts} to record the site configuration.`,
   });
 }
 
@@ -81,8 +81,8 @@ export function accountJwtOf({ accounts }: SiteRecord, typed: string): string {
     typed,
     accounts.map(({ id }) => ({ stream: names.nameOf(id) })),
   );
-  const message = found ? `the account ${typed} has no JWT` : `the site has no account ${typed}${meant}`;
+  const message = found ? `account ${typed} has no JWT` : `account ${typed} not found in the site${meant}`;
   throw new RelightError("USAGE", message, {
-    hint: hintWith`List its accounts with: ${suggested`relight show latest --site`}`,
+    hint: hintWith`List the accounts with: ${suggested`relight show latest --site`}`,
   });
 }

@@ -49,7 +49,10 @@ export async function* diffStreams(
   const names = await withAccountKeys(repository, typed, known);
   for (const name of names) {
     if (known.some((entry) => isNamed(entry, name))) continue;
-    throw new RelightError("STREAM_NOT_FOUND", `there was no stream ${name} at either time${didYouMean(name, known)}`);
+    throw new RelightError(
+      "STREAM_NOT_FOUND",
+      `stream ${name} not found at either point in time${didYouMean(name, known)}`,
+    );
   }
   const isMeant = (stream: StreamName): boolean => names.length === 0 || names.some((name) => isNamed(stream, name));
   const expired = new Map<string, StreamName>();

@@ -115,7 +115,7 @@ async function versionsOf(
   if (meant.some((name, at) => name !== names[at])) return await versionsOf(repository, { streams: meant, onDamaged });
   const [first] = missing;
   if (first !== undefined)
-    throw new RelightError("STREAM_NOT_FOUND", `no snapshot has a stream ${first}${didYouMean(first, newest)}`);
+    throw new RelightError("STREAM_NOT_FOUND", `stream ${first} not found in any snapshot${didYouMean(first, newest)}`);
   return new Map([...streams].map(([stream, versions]) => [stream, [...versions.values()]]));
 }
 

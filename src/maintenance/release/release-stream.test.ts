@@ -57,7 +57,7 @@ describe("the last backup of a stream that is no longer there", () => {
       assert.ok((await story.repository.packs()).length < packs);
       assert.deepEqual((await verifyRepository(story.repository, { share: 1 })).damages, []);
       if (ending === "vanished") {
-        await assert.rejects(planRelease(story.repository, "S"), /keeps no stream S/);
+        await assert.rejects(planRelease(story.repository, "S"), { code: "STREAM_NOT_FOUND" });
       } else {
         assert.deepEqual((await planRelease(story.repository, "S")).kept, []);
         assert.ok([5, 30].includes((await story.restored({ streams: ["S"] })).messages.length));
@@ -84,11 +84,11 @@ describe("the last backup of a stream that is no longer there", () => {
     assert.deepEqual(await reasons("S"), []);
     await exclude();
     await story.backUp(story.repository, { exclude: ["S"] });
-    assert.deepEqual([await reasons("S"), await reasons("OTHER")], [["the agent excludes it"], []]);
+    assert.deepEqual([await reasons("S"), await reasons("OTHER")], [["the stream is excluded from backups"], []]);
     await releaseStream(story.repository, "S", { tool });
     await story.backUp(story.repository, { exclude: ["S"] });
     await story.forgetAll();
-    await assert.rejects(planRelease(story.repository, "S"), /keeps no stream S/);
+    await assert.rejects(planRelease(story.repository, "S"), { code: "STREAM_NOT_FOUND" });
     assert.equal((await story.restored({ streams: ["OTHER"] })).messages.length, 20);
   });
 

@@ -82,14 +82,14 @@ async function findEntry(
       wanted,
       last.map(({ entry }) => entry),
     );
-    throw new RelightError("STREAM_NOT_FOUND", `the repository keeps no stream ${wanted}${meant}`, {
-      hint: hintWith`List its streams with: ${suggested`relight show latest`}`,
+    throw new RelightError("STREAM_NOT_FOUND", `stream ${wanted} not found in the repository${meant}`, {
+      hint: hintWith`List the streams with: ${suggested`relight show latest`}`,
     });
   }
   if (found.length > 1) {
     const names = found.map(({ entry }) => `'${keyOf(entry)}'`).join(" or ");
-    throw new RelightError("USAGE", `several accounts or domains have a stream ${wanted}`, {
-      hint: `Name one of them: ${names}`,
+    throw new RelightError("USAGE", `stream ${wanted} exists in more than one account or domain`, {
+      hint: `Specify the full stream name: ${names}`,
     });
   }
   return one.entry;
@@ -104,13 +104,13 @@ async function planOf(
   const isGone = entry.vanishedAt !== null || !isNamed || isExcluded;
   if (!isNamed && isReleased(await readReleases(repository), entry)) return { entry, isGone, kept: [] };
   const kept: KeptStream[] = [];
-  const reason = isExcluded ? "the agent excludes it" : "the account no longer has it";
+  const reason = isExcluded ? "the stream is excluded from backups" : "the stream no longer exists";
   if (isGone) kept.push({ takenAt: entry.takenAt, messages: entry.messages, reason });
   else if (await isPartlyRestored(repository, entry))
     kept.push({
       takenAt: entry.takenAt,
       messages: entry.messages,
-      reason: "a restore has brought back only a part of it",
+      reason: "the backup was only partially restored",
     });
   const record = await repository.readRecord(entry.record);
   for (const earlier of record.before) {

@@ -4,8 +4,8 @@ import { durationWords } from "../../time/duration.ts";
 
 /** For the agent's log and its check, before the marker is written. */
 export const lockOutWarning = {
-  text: "rules per stream will change the repository's format, and Relight 1.2.0 and earlier will refuse it",
-  hint: "Upgrade every host that uses the repository or its copies. Removing the rules later does not undo this.",
+  text: "per-stream retention rules will upgrade the repository to a format that Relight 1.2.0 and earlier cannot open",
+  hint: "Upgrade Relight on every host that uses the repository or its copies. Removing the rules later does not revert the format.",
 } as const;
 
 /** "keeps all backups for 2 days and one per day for 30 days". Pure. */
@@ -18,6 +18,6 @@ export function describeRules(rules: KeepRules | undefined): string {
     ...Object.entries({ hour, day, week, month, year }).flatMap(([period, count]) =>
       count === undefined ? [] : `one per ${period} for ${countText(count, period)}`,
     ),
-    ...(momentsMs === undefined ? [] : [`the follower's log for ${durationWords(momentsMs)}`]),
+    ...(momentsMs === undefined ? [] : [`point-in-time recovery data for ${durationWords(momentsMs)}`]),
   ])}`;
 }

@@ -66,7 +66,7 @@ async function readRecord(repository: Repository): Promise<PolicyRecord> {
   } catch (error) {
     if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
     throw new RelightError(error.code, `cannot read the recorded retention policy: ${error.message}`, {
-      hint: "Reload the agent, which records its policy again.",
+      hint: "Reload the agent to save its retention policy again.",
     });
   }
 }

@@ -45,15 +45,15 @@ export async function resolveStreamNames(repository: Repository, typed: readonly
     const patterns = await withAccountKeys(repository, [name], entries);
     const matches = entries.filter((entry) => patterns.some((pattern) => isNamed(entry, pattern))).map(keyOf);
     if (matches.length === 0) {
-      throw new RelightError("STREAM_NOT_FOUND", `no backup of ${name} exists${didYouMean(name, entries)}`, {
+      throw new RelightError("STREAM_NOT_FOUND", `no backups found for ${name}${didYouMean(name, entries)}`, {
         hint: hintWith`List the streams with: ${suggested`relight show latest`}`,
       });
     }
     if (name.includes("*")) return patterns;
     if (matches.length === 1) return matches;
     const choices = shortCommaList(matches.map((key) => shellCommand`${key}`));
-    throw new RelightError("USAGE", `several accounts or domains have a stream ${name}`, {
-      hint: `Name one of them: ${choices}. For all of them, use ${shellCommand`${`*/${name.split("/").at(-1)}`}`}.`,
+    throw new RelightError("USAGE", `stream ${name} exists in more than one account or domain`, {
+      hint: `Specify the full stream name: ${choices}. To select all matches, use ${shellCommand`${`*/${name.split("/").at(-1)}`}`}.`,
     });
   });
   return resolved.flat();

@@ -6,7 +6,7 @@ import { type ConfiguredPolicy, hasStreamRules } from "./recorded-policy.ts";
 import { resolveAccountNames } from "./resolve-names.ts";
 
 export const unmatchedPatternHint =
-  "Check the name in `targets`. A stream that matches no pattern gets the global retention.";
+  "Check the stream patterns under `targets`. Streams that match no pattern use the global retention policy.";
 
 /** A warning for each pattern that matches no stream of the latest backups. Throws like `resolveAccountNames`. */
 export async function describeUnmatchedPatterns(

@@ -98,12 +98,12 @@ export class ServerConfig {
   }
 
   #tls(verifies = false, isClient = false): Conf {
-    this.lacks.add(`put a certificate and its key into ${tlsFiles.cert_file} and ${tlsFiles.key_file}`);
+    this.lacks.add(`save the TLS certificate and key as ${tlsFiles.cert_file} and ${tlsFiles.key_file}`);
     return { ...tlsFiles, ...((verifies || isClient) && this.#authority()), verify: verifies || undefined };
   }
 
   #authority(): Conf {
-    this.lacks.add(`put the certificate of your authority into ${authority.ca_file}`);
+    this.lacks.add(`save your CA certificate as ${authority.ca_file}`);
     return authority;
   }
 
@@ -153,7 +153,7 @@ export class ServerConfig {
       tls_required,
     } = this.#settings.cluster ?? {};
     if (!port) return undefined;
-    if (!tls_required) this.lacks.add("if the routes had a password, add it to the block cluster");
+    if (!tls_required) this.lacks.add("add the route password, if any, to the cluster block");
     return {
       name: name ?? this.#server.cluster ?? undefined,
       listen: listen({ host, port }),
@@ -166,7 +166,7 @@ export class ServerConfig {
   #gateway(): Conf | undefined {
     const own = this.#settings.gateway;
     if (!own?.port) return undefined;
-    if (!own.tls_required) this.lacks.add("if the gateways had a password, add it to the block gateway");
+    if (!own.tls_required) this.lacks.add("add the gateway password, if any, to the gateway block");
     return {
       name: own.name,
       listen: listen(own),
@@ -193,8 +193,8 @@ export class ServerConfig {
     const credentials = this.#site.operators.length > 0 ? `creds/${plainName(name)}.creds` : undefined;
     this.lacks.add(
       credentials
-        ? `put the user with which it connects ${name} to the hub into ${credentials}`
-        : "add a user and a password of the hub to the urls of each remote",
+        ? `save the leaf node credentials for account ${name} as ${credentials}`
+        : "add the hub's username and password to the URLs of each leaf node remote",
     );
     return {
       urls,
@@ -229,7 +229,7 @@ export class ServerConfig {
     const { operators: keys, system_account: system = this.#site.systemAccount ?? undefined } = this.#settings;
     const operators = this.#site.operators.filter((jwt) => keys?.includes(claimsOf(jwt).sub ?? "") ?? true);
     const jwt = this.#site.accounts.find(({ id }) => id === system)?.jwt;
-    if (!jwt) this.lacks.add("put the JWT of the system account into resolver_preload");
+    if (!jwt) this.lacks.add("add the system account JWT to resolver_preload");
     return {
       operator: operators.length === 1 ? operators[0] : operators,
       system_account: system,
@@ -247,7 +247,7 @@ export class ServerConfig {
       const hasJetStream = jetstream ? served?.some((one) => one.domain === domain) : domain !== null;
       const password = new Variable(`PASSWORD_${plainName(id).replaceAll("-", "_")}`);
       this.lacks.add(
-        `give ${this.#names.nameOf(id)} its users, limits, exports and imports, or for a start set the variable ${password.name}`,
+        `add the users, limits, exports and imports of account ${this.#names.nameOf(id)}, or set ${password.name} to start with a placeholder user`,
       );
       return [id, { jetstream: hasJetStream ? "enabled" : undefined, users: [{ user: id, password }] }];
     });

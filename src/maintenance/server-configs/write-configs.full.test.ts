@@ -50,7 +50,10 @@ async function writeAndCompare(
     const [first = ""] = Object.keys(files);
     const completed = `${await readFile(join(written, first), "utf8")}# mine\n`;
     await writeFile(join(written, first), completed);
-    assert.match((await relight(0, "show", "latest", "--write-config", written)).stdout, /not replaced/);
+    assert.match(
+      (await relight(0, "show", "latest", "--write-config", written)).stdout,
+      /a different file already exists/,
+    );
     assert.equal(await readFile(join(written, first), "utf8"), completed);
     await cp(certificates, join(written, "tls"), { recursive: true });
     return seen;

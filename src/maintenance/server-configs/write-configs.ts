@@ -26,8 +26,8 @@ export interface WrittenConfig extends ConfigFile {
 }
 
 const unseenText =
-  "this leaf node did not share the system account, so set its listen address, users, limits and store_dir, and check the urls of the hub";
-const clusterText = "it shares its domain with other leaf nodes, so add the block cluster";
+  "set the listen address, users, limits and store_dir, and check the hub URLs (this leaf node did not share the system account)";
+const clusterText = "add a cluster block (this leaf node shares its domain with other leaf nodes)";
 
 /** One file for each server of a site, as far as the record and the backups know it. Pure. */
 export function configFiles(
@@ -46,7 +46,7 @@ export function configFiles(
     const count = (taken.get(stem.toLowerCase()) ?? 0) + 1;
     taken.set(stem.toLowerCase(), count);
     const head = [
-      `Made from a backup${server.version && ` of nats-server ${server.version}`}. The addresses are the old ones.`,
+      `Generated from a backup${server.version && ` of nats-server ${server.version}`}. Addresses are those of the original servers.`,
       ...lacks.map((text) => `To do: ${text}.`),
     ];
     const text = `${head.map((line) => `# ${line.replace(/\s/g, " ")}\n`).join("")}\n${confText(config.conf)}`;
@@ -71,7 +71,7 @@ export async function writeConfigs(directory: string, files: readonly ConfigFile
       return { ...file, isKept: (await readFile(path, "utf8")) !== file.text };
     }
   };
-  const failure = fileSystemFailure(`cannot write the configuration into ${directory}`);
+  const failure = fileSystemFailure(`cannot write the server configuration to ${directory}`);
   await makeDirectory(directory).catch(failure);
   return await Array.fromAsync(files, write).catch(failure);
 }

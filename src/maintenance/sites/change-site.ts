@@ -24,7 +24,7 @@ export async function renameSite(
   await withSites(repository, async (sites) => {
     const site = siteNamed(sites, name);
     if (sites.some((one) => one !== site && one.name === newName && one.ended !== "removed")) {
-      throw new RelightError("USAGE", `the repository has a site "${newName}" already`, {
+      throw new RelightError("USAGE", `site "${newName}" already exists in the repository`, {
         hint: "Choose another name.",
       });
     }
@@ -92,13 +92,13 @@ export async function removeSite(
 async function refuseLoss(own: Repository, site: KnownSite, withBackups: readonly KnownSite[]): Promise<void> {
   if (!own.readsMessages) throw new RelightError("WRONG_KEY", "a write-only key cannot remove a site");
   if (withBackups.every(({ number }) => number === site.number)) {
-    throw new RelightError("USAGE", `${site.name} is the only site with backups`, {
-      hint: "To be rid of them, delete the whole repository.",
+    throw new RelightError("USAGE", `cannot remove ${site.name}: it is the only site with backups`, {
+      hint: "To remove all backups, delete the repository itself.",
     });
   }
   const held = [...(await heldSnapshots(own))];
   if (held.length === 0) return;
   throw new RelightError("USAGE", `site ${site.name} has ${countText(held.length, "held snapshot")}`, {
-    hint: hintWith`Release them first: ${suggested`relight release ${held[0] ?? ""} --site ${site.name}`}`,
+    hint: hintWith`Release the held snapshots first: ${suggested`relight release ${held[0] ?? ""} --site ${site.name}`}`,
   });
 }

@@ -86,8 +86,8 @@ async function planMove(
 ): Promise<MovePlan> {
   const servers = to instanceof LiveSite ? to.servers : currentServers(to);
   if (servers.length === 0 || (!(to instanceof LiveSite) && to.ended)) {
-    throw new RelightError("USAGE", "those servers are not known any more", {
-      hint: `Leave out ${Flag.toOtherSite}, and connect to them.`,
+    throw new RelightError("USAGE", "the destination site has no known servers", {
+      hint: `Omit ${Flag.toOtherSite} and connect to the new servers directly.`,
     });
   }
   const matcher = to instanceof LiveSite ? new SiteMatcher(context, repository, to) : undefined;
@@ -149,11 +149,12 @@ async function doubtOf(repository: Repository, { site, holders, isRefuted }: Mov
   if (holders.some(({ question }) => question?.kind === "claim" && question.site === site.id)) return undefined;
   const named = holders.filter(({ isNamed }) => isNamed).map(({ name }) => name);
   if (named.length > 0)
-    return `These servers are site ${nameList(named)}, which would keep its snapshots but get no new ones.`;
-  if (isRefuted) return `These servers had other streams while ${site.name} was backed up, or it has left them.`;
+    return `These servers belong to site ${nameList(named)}. That site will keep its snapshots but receive no new backups.`;
+  if (isRefuted)
+    return `These servers had different streams when site ${site.name} was backed up, or the site has already moved off them.`;
   const [holder] = holders;
   if (holder === undefined || (await mayHaveMoved(repository, site, { site: holder, refuted: [] }))) return undefined;
-  return `${site.name} was backed up on its old servers while these were running.`;
+  return `Site ${site.name} was still being backed up from its old servers while the new servers were running.`;
 }
 
 async function move(context: Context, repository: Repository, sites: readonly KnownSite[], plan: MovePlan) {

@@ -53,7 +53,7 @@ describe("a comparison of the last backups with the running streams", () => {
     };
     await session.api.deleteStream("ORDERS");
     await story.restore({ snapshot: first, streams: ["ORDERS"] });
-    const back = "missing in the backup, or back again: 1 message (sequence 3)";
+    const back = "missing from the backup, or reappeared after deletion: 1 message (sequence 3)";
     assert.deepEqual(await compare(0), ["damaged", back]);
 
     await session.api.deleteStream("ORDERS");

@@ -68,7 +68,7 @@ export async function compareLive(
     for (const entry of entries.values()) {
       if (entry.account !== account || entry.vanishedAt !== null) continue;
       if (present.has(entry.stream) || !isMeant(entry.stream)) continue;
-      const problems = [`the account no longer has it; its last backup is from ${entry.takenAt}`];
+      const problems = [`the stream no longer exists (last backup: ${entry.takenAt})`];
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
     }
     const meant = streams.filter(({ config }) => isMeant(config.name));
@@ -78,7 +78,7 @@ export async function compareLive(
       const entry = entries.get(stream);
       if (!entry) {
         const isNew = Date.parse(listed.created) >= lastRunOf({ account, stream: listed.config.name });
-        const problems = isNew ? [] : ["it has no backup, although it is older than the last run"];
+        const problems = isNew ? [] : ["the stream has no backup, although it existed during the last backup run"];
         settle({ stream, verdict: isNew ? "new" : "unproven", problems, newer: listed.state.messages });
         return;
       }
@@ -106,7 +106,7 @@ export async function compareLive(
       settle({ stream: keyOf(one), verdict: "unproven", problems: [error.message] });
     }
     for (const entry of unseen.vanished.filter(({ vanishedAt }) => vanishedAt === null)) {
-      const problems = [`its account is gone; its last backup is from ${entry.takenAt}`];
+      const problems = [`the account no longer exists (last backup: ${entry.takenAt})`];
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
     }
   } else for (const session of source) await compareAccount({ session, account: await accountName(session.api) });

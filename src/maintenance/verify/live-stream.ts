@@ -58,7 +58,7 @@ export async function compareLiveStream(context: Comparing, listed: StreamInfo):
   if (found.kind !== "compared") return { ...noFindings(), verdict: found.kind, problems: [found.reason] };
   const { info, live } = found;
   const problems = [
-    ...sequenceDifference(lackingIn(record, live), "missing in the backup, or back again"),
+    ...sequenceDifference(lackingIn(record, live), "missing from the backup, or reappeared after deletion"),
     ...found.problems,
   ];
   const { consumers } = await session.api.consumers(info.config.name);
@@ -91,7 +91,7 @@ async function compareBySequence(context: Comparing, listed: StreamInfo): Promis
   if (other !== undefined) return { kind: "diverged", reason: other };
   if (info === undefined) {
     const deleted = groupDigits(listed.state.num_deleted ?? 0);
-    return { kind: "unproven", reason: `it has ${deleted} deleted messages, which are too many to compare` };
+    return { kind: "unproven", reason: `too many deleted messages to compare (${deleted})` };
   }
   const live = messagesThere(info.state);
   return { kind: "compared", info, live, problems: await compareShared(context, info, record.live.intersection(live)) };
@@ -121,7 +121,7 @@ async function compareShared(context: Comparing, info: StreamInfo, both: Sequenc
   if (missed.count > 0)
     missed = missed.intersection(messagesThere(((await streamWithDeleted(session.api, info)) ?? info).state));
   return [
-    ...sequenceDifference(missed, "counted by the server, and not delivered"),
+    ...sequenceDifference(missed, "listed by the server but not returned"),
     ...sequenceDifference(changed, "changed"),
   ];
 }

@@ -22,7 +22,7 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
         : found && { users: [userOf(found)], systemOnDemand: systemOnDemandOf(settings) };
       if (logins) return await openNamedAccount({ signal }, logins, { identity, purpose: "restore" });
       throw new RelightError("USAGE", `the agent has no connection to account ${identity}`, {
-        hint: "Name its context in the agent's configuration.",
+        hint: "Add the account's NATS context to the configuration file.",
       });
     },
     logins: async () => agentLogins(settings),

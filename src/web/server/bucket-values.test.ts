@@ -55,7 +55,7 @@ it("the page takes a key or a bucket back to a moment, downloads an object, and 
   await page.goto(open.address);
   await page.getByRole("link", { name: "OBJ_docs" }).first().click();
   await page.locator("summary", { hasText: "reports/a.html" }).click();
-  await page.getByRole("button", { name: "Show all its values" }).click();
+  await page.getByRole("button", { name: "Show history" }).click();
   const oldest = page.getByRole("list", { name: "Values of reports/a.html" }).getByRole("listitem").last();
   const [download] = await Promise.all([page.waitForEvent("download"), oldest.getByRole("link").click()]);
   const content = Buffer.concat(await Array.fromAsync(await download.createReadStream())).toString();

@@ -34,8 +34,8 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
   const consumer = body.consumer === undefined ? undefined : text(body, "consumer");
   // The engine takes patterns, in which these would stand for other names too.
   if (key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"))) {
-    throw new RelightError("USAGE", `"${key}" has a wildcard, so it cannot be named alone`, {
-      hint: `Undo it on the command line with ${Flag.key}, and read the plan.`,
+    throw new RelightError("USAGE", `cannot select "${key}" individually, because its name contains a wildcard`, {
+      hint: `Run the undo from the command line with ${Flag.key}, and review the plan before confirming.`,
     });
   }
   return services.restore.plan(
@@ -58,11 +58,11 @@ async function release({ body, services, session }: Ask): Promise<JobDocument> {
 }
 
 async function backUp(ask: Ask): Promise<AgentDocument> {
-  if (!mayBackUp(ask.session)) throw notAllowed("back up");
+  if (!mayBackUp(ask.session)) throw notAllowed("backup");
   const work = ask.work?.();
   if (!work) {
-    throw new RelightError("NOT_ALLOWED", "only the web UI of the agent that works can make a backup", {
-      hint: hintWith`Open that page, or run: ${suggested`relight backup`}`,
+    throw new RelightError("NOT_ALLOWED", "backups can only be started from the active agent's web UI", {
+      hint: hintWith`Open the active agent's web UI, or run: ${suggested`relight backup`}`,
     });
   }
   await work.backUpNow();
@@ -85,24 +85,24 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
   throw notAllowed(change);
 }
 
-const notAllowed = (verb: string): RelightError =>
-  new RelightError("NOT_ALLOWED", `this page may not ${verb} anything`, {
-    hint: "Use the command that it shows. Or permit it to people who sign in: see docs/web.md.",
+const notAllowed = (action: string): RelightError =>
+  new RelightError("NOT_ALLOWED", `the ${action} action is not enabled in the web UI`, {
+    hint: "Use the command line instead, or enable the action for signed-in users. See docs/web.md.",
   });
 
 function restoreRequest(body: Ask["body"]): RestoreRequest {
   const at = body.at === null ? null : requireMoment(text(body, "at")).time.toISOString();
   const { as = null, replace = false, merge = false, others = [] } = body;
   if (!Array.isArray(others) || !others.every((name) => typeof name === "string" && isStreamName(name))) {
-    throw new RelightError("USAGE", '"others" is not a list of names of streams');
+    throw new RelightError("USAGE", '"others" must be a list of stream names');
   }
-  if (others.length > 0 && as !== null) throw new RelightError("USAGE", '"as" goes with one stream only');
+  if (others.length > 0 && as !== null) throw new RelightError("USAGE", '"as" requires a single stream');
   if (merge === true && (replace === true || as !== null)) {
-    throw new RelightError("USAGE", '"merge" goes with neither "replace" nor "as"');
+    throw new RelightError("USAGE", '"merge" cannot be combined with "replace" or "as"');
   }
   if (as !== null && !(typeof as === "string" && isStreamName(as))) {
-    throw new RelightError("USAGE", `"${as}" cannot be the name of a stream`, {
-      hint: "Names have no blanks, dots, stars, slashes or >.",
+    throw new RelightError("USAGE", `invalid stream name "${as}"`, {
+      hint: "Stream names cannot contain whitespace, dots, slashes, * or >.",
     });
   }
   // nats-server 2.9 does not tell the name of an account, so it may be empty.
@@ -115,5 +115,5 @@ function restoreRequest(body: Ask["body"]): RestoreRequest {
 function text(body: Ask["body"], name: string): string {
   const value = body[name];
   if (typeof value === "string" && value !== "") return value;
-  throw new RelightError("USAGE", `"${name}" is missing`);
+  throw new RelightError("USAGE", `missing required field "${name}"`);
 }

@@ -17,7 +17,7 @@ import type { OverviewDocument } from "./api.ts";
 const seed = Number(process.env.RELIGHT_SEED ?? Date.now() % 1_000_000);
 
 const sentence =
-  /^If everything were lost now, (\d+ \w+) of messages would be gone, and you would be back in about (\d+ \w+) \(proven \w+\)\.$/;
+  /Data at risk: the last (\d+ \w+) of messages\. Estimated restore time: (\d+ \w+) \(restore-tested \w+\)\.$/;
 const units: Readonly<Record<string, number>> = { second: 1_000, minute: 60_000 };
 function msOf(span = ""): number {
   const [count, unit = ""] = span.split(" ");
@@ -54,7 +54,7 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     const [port = 0] = await freePorts(1);
     const settings = [`server: ${lost.url}`, "repository: repository", `listen: ${port}`, "lose at most: 10s"];
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
-    await agent.says("drill", /everything came back/);
+    await agent.says("drill", /all restored data matches the backup/);
     await sleep(dice.between(0, 8_000));
     const answer = await fetch(`http://127.0.0.1:${port}/api/overview`);
     const { at, headline } = (await answer.json()) as OverviewDocument;
@@ -62,7 +62,7 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     await session[Symbol.asyncDispose]();
     await publishing;
     await lost.stop();
-    const [, loss, restore] = sentence.exec(headline.at(-1) ?? "") ?? assert.fail(headline.join(" "));
+    const [, loss, restore] = sentence.exec(headline.join(" ")) ?? assert.fail(headline.join(" "));
 
     const began = performance.now();
     const place = ["-r", repository.store.address, "-s", server.server.url];

@@ -26,6 +26,6 @@ export function pageFile(asked: string): Answer {
   const path = asked === "/" ? "/index.html" : asked;
   const content = files.get(path);
   if (content) return { type: types[extname(path)] ?? "application/octet-stream", content };
-  const text = path === "/index.html" ? "The web UI was not built: npm run build\n" : "There is no such file.\n";
+  const text = path === "/index.html" ? "The web UI has not been built. Run: npm run build\n" : "Not found.\n";
   return { status: 404, type: "text/plain; charset=utf-8", content: text };
 }

@@ -66,7 +66,7 @@ export class PageFront implements Disposable {
     const document = await this.#documents({ method, url, session, body, signal: left.signal });
     if (document instanceof Download) return await sendDownload(response, document);
     if (document !== undefined) return await this.#json(request, response, document);
-    const content: ErrorDocument = { code: "USAGE", message: `there is no ${method} ${pathname}`, hint: "" };
+    const content: ErrorDocument = { code: "USAGE", message: `unknown endpoint: ${method} ${pathname}`, hint: "" };
     await this.#json(request, response, content, { status: 404 });
   }
 

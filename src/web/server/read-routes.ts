@@ -64,7 +64,7 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   const key = keyOf({ account, stream: name });
   const row = view.overview().streams.find((one) => keyOf(one) === key);
   const entry = view.facts.followed?.streams.get(key) ?? view.facts.streams.find((one) => keyOf(one) === key);
-  if (!row || !entry) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${key}`);
+  if (!row || !entry) throw new RelightError("STREAM_NOT_FOUND", `stream ${key} not found in the repository`);
   const { histories, drills, facts, repository } = view;
   const record = await repository.readRecord(entry.record);
   const targets = facts.newest.targets?.content;
@@ -89,7 +89,7 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
   const number = (name: string, usual: number): number => {
     const value = Number(query.get(name) ?? usual);
     if (Number.isSafeInteger(value) && value > 0) return value;
-    throw new RelightError("USAGE", `"${query.get(name)}" is no number for "${name}"`);
+    throw new RelightError("USAGE", `invalid value "${query.get(name)}" for "${name}": expected a number`);
   };
   const typed = query.get("at");
   const at = typed === null ? undefined : requireMoment(typed).time;
@@ -106,7 +106,7 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
 
 function wantedValues({ words, query, signal }: Ask): WantedValues {
   const name = query.get("name");
-  if (!name) throw new RelightError("USAGE", '"name" is missing');
+  if (!name) throw new RelightError("USAGE", 'missing required parameter "name"');
   return { stream: words.join("/"), name, signal };
 }
 
@@ -150,6 +150,6 @@ async function drills({ view }: Ask): Promise<DrillsDocument> {
 
 async function drill({ words: [id = ""], view }: Ask): Promise<DrillDocument> {
   const found = await view.drills.find(id);
-  if (!found) throw new RelightError("OBJECT_MISSING", `the repository has no report of a drill ${id}`);
+  if (!found) throw new RelightError("OBJECT_MISSING", `drill report ${id} not found in the repository`);
   return { ...drillDocument(found), signature: signatureOf(view.repository, found) };
 }

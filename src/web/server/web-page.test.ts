@@ -40,8 +40,8 @@ describe("the page's server", () => {
       return overview;
     });
     assert.deepEqual([streams.map((one) => one.stream), state], [["KV_users", "OBJ_files", "ORDERS"], "safe"]);
-    assert.equal(headline[0], "3 streams are safe.");
-    assert.match(headline[1] ?? "", /^If everything were lost now, \d+ seconds? of messages would be gone\.$/);
+    assert.equal(headline[0], "3 streams are protected.");
+    assert.match(headline[1] ?? "", /^Data at risk: the last \d+ seconds? of messages\.$/);
     const { row, backups, events, kind } = await ask<StreamDocument>(stream);
     assert.deepEqual([row.messages, row.trend.at(-1), kind], [150, 150, "stream"]);
     assert.deepEqual(
@@ -50,7 +50,7 @@ describe("the page's server", () => {
     );
     assert.deepEqual(
       events.map((event) => [event.kind, event.text]),
-      [["drill", "everything came back"]],
+      [["drill", "all restored data matches the backup"]],
     );
 
     const newest = await ask<MessagesDocument>(`${stream}/messages?limit=20`);
@@ -69,7 +69,7 @@ describe("the page's server", () => {
 
     const [drilled] = (await ask<DrillsDocument>("/api/drills")).drills;
     const { results, passed, signature } = await ask<DrillDocument>(`/api/drills/${drilled?.id}`);
-    assert.deepEqual([passed, results[0]?.stream, results[0]?.text], [true, "$G/ORDERS", "the same"]);
+    assert.deepEqual([passed, results[0]?.stream, results[0]?.text], [true, "$G/ORDERS", "identical"]);
 
     assert.equal((await signedReport(repository, signature)).id, drilled?.id);
     const forged = signature.replace(/.$/, (last) => (last === "0" ? "1" : "0"));

@@ -109,7 +109,7 @@ export interface ServedPage extends AsyncDisposable {
 export function listenAddress(typed: string): ListenAddress {
   const address = parseListenAddress(typed);
   if (address) return address;
-  throw new RelightError("USAGE", `"${typed}" is not an address such as 127.0.0.1:8421`);
+  throw new RelightError("USAGE", `invalid listen address "${typed}": expected host:port, for example 127.0.0.1:8421`);
 }
 
 /** Where people find the page. */

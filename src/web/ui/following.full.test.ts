@@ -34,19 +34,19 @@ describe("the page of followed streams", () => {
     page.setDefaultTimeout(waitTimeoutMs);
     const home = `http://127.0.0.1:${port}/`;
     await eventually(() => page.goto(`${home}#/streams/%24G/KV_B`), 500);
-    await page.getByText("Followed moments since").waitFor();
+    await page.getByText("Continuous backup since").waitFor();
     await page.getByText("newest", { exact: true }).first().waitFor();
     await page.goto(`${home}#/streams/%24G/KV_B?at=${moment}`);
     await page.getByText("overwritten", { exact: true }).first().waitFor();
     await page.goto(`${home}#/streams/%24G/SLOW`);
     await page.getByText("limit 15 min").waitFor();
-    assert.equal(await page.getByText("Followed moments since").count(), 0);
+    assert.equal(await page.getByText("Continuous backup since").count(), 0);
 
     await page.goto(home);
     const title = page.getByRole("heading", { level: 1 });
-    await title.getByText("2 streams are safe").waitFor();
+    await title.getByText("2 streams are protected").waitFor();
     for (const until = Date.now() + 12_000; Date.now() < until; await sleep(500))
-      assert.match((await title.textContent()) ?? "", /2 streams are safe/);
+      assert.match((await title.textContent()) ?? "", /2 streams are protected/);
     agent.signal("SIGKILL");
     await title.getByText("Backups are overdue").waitFor();
   });

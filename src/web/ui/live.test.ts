@@ -39,14 +39,14 @@ it("an open page stays true while things change behind it", async (t) => {
     const servers = cluster.servers.map((one) => ({ ...one, state: "safe" }));
     server.answers = { ...safe, "GET cluster": { ...cluster, servers } };
     await page.getByRole("link", { name: "Cluster" }).click();
-    await page.getByRole("heading", { name: /^Wrong: All \d servers are healthy. Some findings/ }).waitFor();
+    await page.getByRole("heading", { name: /^Critical: All \d servers are healthy. Some findings/ }).waitFor();
   });
 
   await t.test("nothing is called safe once the agent stops answering", async () => {
     await page.getByRole("link", { name: "Streams" }).click();
-    await page.getByRole("heading", { name: /^Safe: 38 streams/ }).waitFor();
+    await page.getByRole("heading", { name: /^OK: 38 streams/ }).waitFor();
     await page.route("**/api/overview", (route) => route.abort());
     await announceChange();
-    await page.getByRole("heading", { name: /^Wrong: Relight does not answer/ }).waitFor();
+    await page.getByRole("heading", { name: /^Critical: Relight is not responding/ }).waitFor();
   });
 });

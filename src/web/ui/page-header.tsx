@@ -21,7 +21,7 @@ export function PageHeader({ view, overview }: Props) {
   return (
     <header class="top">
       <button type="button" class="skip" onClick={() => document.getElementById("main")?.focus()}>
-        Skip to the content
+        Skip to content
       </button>
       <a class="name" href="#/">
         Relight
@@ -34,7 +34,7 @@ export function PageHeader({ view, overview }: Props) {
         ))}
       </nav>
       <p class="soft zone">Times in {zoneName()}</p>
-      <p role="status">{!isConnected.value && "Not connected: this page may be out of date"}</p>
+      <p role="status">{!isConnected.value && "Disconnected: this page may be out of date"}</p>
       {overview?.user && (
         <button type="button" onClick={signOut}>
           Sign out<span class="wide"> {overview.user}</span>

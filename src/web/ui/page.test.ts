@@ -71,7 +71,7 @@ describe("the page in a browser", () => {
 
   it("begins with what is wrong and what to do, and shows the worst streams first", async () => {
     await open();
-    await role("heading", "Wrong: ORDERS has lost data.").waitFor();
+    await role("heading", "Critical: ORDERS has lost data.").waitFor();
     await role("heading", "2 more problems").waitFor();
     assert.match(
       (await page.locator(".findings li").first().textContent()) ?? "",
@@ -94,7 +94,7 @@ describe("the page in a browser", () => {
     await page.getByText("3 of 21 streams").waitFor();
     assert.deepEqual(await streams(), ["APP/KV_prices", "APP/KV_features", "APP/KV_sessions"]);
     await role("searchbox", "Find streams").fill("");
-    await role("button", /^Wrong/).click();
+    await role("button", /^Critical/).click();
     await eventually(async () => assert.deepEqual(await streams(), ["APP/PAYMENTS", "APP/ORDERS"]));
   });
 
@@ -105,11 +105,11 @@ describe("the page in a browser", () => {
     await page.getByText("1 of 21 streams").waitFor();
     await tabTo("APP/ORDERS");
     await page.keyboard.press("Enter");
-    await role("heading", "Wrong: ORDERS").waitFor();
+    await role("heading", "Critical: ORDERS").waitFor();
     // The title changes a moment after the view.
     await eventually(async () => assert.equal(await page.title(), "ORDERS · Relight"));
 
-    await tabTo("Look at the time before");
+    await tabTo("View previous state");
     await page.keyboard.press("Enter");
     const at = await moment();
     const { backups, events } = shop["GET streams/APP/ORDERS"] as StreamDocument;
@@ -140,15 +140,15 @@ describe("the page in a browser", () => {
     await page.getByText("48,211 messages are back").waitFor();
     assert.match(
       (await page.locator(".job dl").textContent()) ?? "",
-      /^Only in a backup.*relight undo ORDERS.*no backupNothing/s,
+      /^Only in a backup.*relight undo ORDERS.*no backupNone/s,
     );
   });
 
   it("takes a moment in words, and says how it understood them", async () => {
     await open("#/streams/APP/ORDERS");
-    const field = role("textbox", "Moment");
+    const field = role("textbox", "Point in time");
     await field.fill("soon");
-    await page.getByText(/^Type a time such as/).waitFor();
+    await page.getByText(/^Enter a time such as/).waitFor();
     await field.fill("10m ago");
     await field.press("Enter");
     await page.getByText(/local time, .* UTC \(1\d minutes ago\)/).waitFor();
@@ -157,12 +157,12 @@ describe("the page in a browser", () => {
 
   it("undoes a loss from the overview, and offers a merge", async () => {
     await open();
-    await role("button", "Undo the loss of ORDERS").click();
+    await role("button", "Undo data loss in ORDERS").click();
     await page.getByText("48,211 messages come back").waitFor();
     await page.getByLabel("Type ORDERS to confirm").fill("ORDERS");
     await role("button", /^Undo$/).click();
     await page.locator(".job").waitFor();
-    await page.getByLabel("into the stream that is there").check();
+    await page.getByLabel("Merge into the existing stream").check();
     await role("button", "Show the plan").click();
     await page.getByText("Restore 48,211 messages into it").waitFor();
     const stream = { account: "APP", stream: "ORDERS" };
@@ -232,7 +232,7 @@ describe("the page in a browser", () => {
   it("recovers a cluster only after the name of the server was typed", async () => {
     await open("#/cluster");
     await page.getByRole("row", { name: /APP\/AUDIT down$/ }).waitFor();
-    await page.getByLabel("plan as if n3 will not come back").check();
+    await page.getByLabel("Treat n3 as permanently lost").check();
     await page.getByText("Remove n3 from the cluster").waitFor();
     const recover = role("button", "Recover the cluster");
     await page.getByLabel("Type n3 to confirm").fill("n1");
@@ -271,10 +271,10 @@ describe("the page in a browser", () => {
 
   it("says what to do where there is nothing, and where the repository cannot be read", async () => {
     await open("", empty);
-    await page.getByText("Begin with: relight backup").waitFor();
+    await page.getByText(/: relight backup$/).waitFor();
     await open("", unreadable);
     await page.reload();
-    await role("heading", "The repository cannot be read.").waitFor();
+    await role("heading", "Cannot read the repository.").waitFor();
     await page.getByText("cannot be read: connection refused").waitFor();
     await page.getByText("See whether the store runs").waitFor();
   });
@@ -309,7 +309,7 @@ describe("the page in a browser", () => {
     try {
       home = String((await once(child.stdout as Readable, "data"))[0]).trim();
       await page.goto(home);
-      await role("heading", /^Safe: 3 streams are safe/).waitFor();
+      await role("heading", /^OK: 3 streams are protected/).waitFor();
       await role("link", "KV_users").click();
       await page.getByText("alice", { exact: true }).waitFor();
       await role("link", "Streams").click();
@@ -332,7 +332,7 @@ describe("the page in a browser", () => {
     await role("button", "Show the plan").click();
     await page.getByLabel("Type ORDERS_RESTORED to confirm").fill("ORDERS_RESTORED");
     await role("button", "Restore").click();
-    await page.getByText("30 messages are back in ORDERS_RESTORED.").waitFor();
+    await page.getByText("Restored 30 messages to ORDERS_RESTORED.").waitFor();
     assert.equal((await story.server.session.api.streamInfo("ORDERS_RESTORED")).state.messages, 30);
   });
 

@@ -30,8 +30,8 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
     signal?.throwIfAborted();
     throw new Trouble(
       {
-        message: "the state of the backups is unknown",
-        hint: "Check that Relight is still running. This page keeps trying.",
+        message: "the backup status is unknown",
+        hint: "Check that Relight is still running. This page retries automatically.",
       },
       0,
     );
@@ -40,7 +40,7 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
   signal?.throwIfAborted();
   if (response.ok) return answer as Document;
   const unknown = {
-    message: `a proxy answered with status ${response.status}`,
+    message: `a proxy returned HTTP status ${response.status}`,
     hint: "Check that Relight is still running.",
   };
   throw new Trouble((answer as ErrorDocument | undefined) ?? unknown, response.status);

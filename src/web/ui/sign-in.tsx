@@ -21,7 +21,7 @@ export function SignIn() {
         }}
       >
         <label>
-          <span>Name</span>
+          <span>User name</span>
           <input
             type="text"
             name="user"

@@ -26,8 +26,8 @@ export function useDocument<Document>(path: string, turn = changes.value): Loade
     const left = new AbortController();
     // A frozen server keeps its connections open, so no request fails.
     const silence = setTimeout(() => {
-      const hint = "What this page showed before may no longer be true. It keeps waiting.";
-      fail(new Trouble({ message: "Relight has not answered for 45 seconds", hint }, 0));
+      const hint = "The information on this page may be out of date. Still waiting for a response.";
+      fail(new Trouble({ message: "Relight has not responded for 45 seconds", hint }, 0));
     }, silenceMs);
     const fail = (trouble: Trouble): void => {
       if (left.signal.aborted) return;

@@ -46,10 +46,10 @@ export async function readAccess({
   allow = [],
 }: AccessFiles): Promise<AccessSettings> {
   if ((certificate === undefined) !== (certificateKey === undefined)) {
-    throw new RelightError("USAGE", "TLS needs a certificate and its key");
+    throw new RelightError("USAGE", "TLS requires both a certificate and a private key");
   }
   if (allow.length > 0 && signIn === undefined) {
-    throw new RelightError("USAGE", "only people who sign in can change something, and there are no users", {
+    throw new RelightError("USAGE", "allowing changes from the web UI requires a users file", {
       hint: signInHint,
     });
   }
@@ -64,19 +64,24 @@ export async function readAccess({
   };
 }
 
-const signInHint = "Make a file of users with `relight web user <name> >> users`, and name it: see docs/web.md.";
+const signInHint =
+  "Create a users file with `relight web user <name> >> users`, and configure the web UI to use it. See docs/web.md.";
 
 /** Throws USAGE where others could reach the web UI without signing in, or read what goes to it and back. */
 export function refuseOpenDoor(host: string, { users, tls, proxy }: AccessSettings): void {
   if (isLoopback(host) && !proxy) return;
   if (!users) {
-    throw new RelightError("USAGE", `others can reach ${proxy?.host ?? host}, so people have to sign in`, {
-      hint: signInHint,
-    });
+    throw new RelightError(
+      "USAGE",
+      `the web UI requires authentication, because ${proxy?.host ?? host} is reachable from other hosts`,
+      {
+        hint: signInHint,
+      },
+    );
   }
   if (tls || proxy || isLoopback(host)) return;
-  throw new RelightError("USAGE", `others can reach ${host}, so the web UI needs TLS`, {
-    hint: "Give it a certificate and its key, or name the proxy that speaks TLS for it: see docs/web.md.",
+  throw new RelightError("USAGE", `the web UI requires TLS, because ${host} is reachable from other hosts`, {
+    hint: "Configure a TLS certificate and key, or the public URL of a TLS-terminating proxy. See docs/web.md.",
   });
 }
 
@@ -86,7 +91,7 @@ export const isLoopback = (address: string | undefined): boolean =>
 
 const watchUsers = (path: string): Promise<AccessSettings["users"]> =>
   WatchedFiles.open({
-    title: "the users",
+    title: "the users file",
     paths: [path],
     read: () => read(path, "a file of users"),
     parse: ([text = ""], warn) => readUsers(text, path, warn),
@@ -94,18 +99,20 @@ const watchUsers = (path: string): Promise<AccessSettings["users"]> =>
 
 const watchTls = (certificate: string, keyFile: string): Promise<AccessSettings["tls"]> =>
   WatchedFiles.open({
-    title: "the certificate",
+    title: "the TLS certificate",
     paths: [certificate, keyFile],
     read: (path) => read(path, "a password, key or certificate"),
     parse: ([cert = "", key = ""]) => {
-      const names = valid(`${certificate} is no certificate`, () => {
+      const names = valid(`${certificate} is not a valid certificate`, () => {
         // This reads the whole chain, and X509Certificate only its first certificate.
         createSecureContext({ cert });
         return new X509Certificate(cert);
       });
-      const privateKey = valid(`${keyFile} is no private key, or needs a passphrase`, () => createPrivateKey(key));
+      const privateKey = valid(`${keyFile} is not a valid private key, or requires a passphrase`, () =>
+        createPrivateKey(key),
+      );
       if (names.checkPrivateKey(privateKey)) return { cert, key, names };
-      throw new RelightError("CREDENTIALS_INVALID", `${keyFile} is not the key of ${certificate}`);
+      throw new RelightError("CREDENTIALS_INVALID", `private key ${keyFile} does not match certificate ${certificate}`);
     },
   });
 
@@ -122,8 +129,10 @@ function proxyAddress(typed: string): URL {
   if (url?.protocol === "https:" && url.pathname === "/" && !hasUserInfo(typed)) return url;
   throw new RelightError(
     "USAGE",
-    `"${redactUrl(typed)}" is not the address of a proxy, such as https://relight.example.com`,
-    { hint: "The web UI needs https and a host name or port of its own. It does not work below a path." },
+    `invalid proxy URL "${redactUrl(typed)}": expected a URL such as https://relight.example.com`,
+    {
+      hint: "Use an https URL with a dedicated host name or port. Serving the web UI under a subpath is not supported.",
+    },
   );
 }
 

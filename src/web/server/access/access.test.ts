@@ -111,10 +111,7 @@ describe("access to the page", () => {
         for (const path of ["/", "/api/overview", "/api/events"]) {
           const { status, text } = await ask("GET", path, headers);
           assert.equal(status, 403);
-          assert.match(
-            text,
-            new RegExp(`a proxy has forwarded this request: it has the header ${Object.keys(headers)[0]}`),
-          );
+          assert.match(text, new RegExp(`through a proxy \\(${Object.keys(headers)[0]} header`));
         }
       }
     });
@@ -130,17 +127,17 @@ describe("access to the page", () => {
         async () => refuseOpenDoor(host, await readAccess(files)),
         (error) => isRelightError(error, "USAGE") && message.test(error.message),
       );
-    await refuses("0.0.0.0", {}, /^others can reach 0\.0\.0\.0, so people have to sign in$/);
-    await refuses("127.0.0.1", { behindProxy: "https://relight.example.com" }, /so people have to sign in$/);
-    await refuses("127.0.0.1", { behindProxy: "http://relight.example.com" }, /is not the address of a proxy/);
-    await refuses("127.0.0.1", { allow: ["restore"] }, /there are no users$/);
+    await refuses("0.0.0.0", {}, /requires authentication, because 0\.0\.0\.0 is/);
+    await refuses("127.0.0.1", { behindProxy: "https://relight.example.com" }, /requires authentication/);
+    await refuses("127.0.0.1", { behindProxy: "http://relight.example.com" }, /invalid proxy URL/);
+    await refuses("127.0.0.1", { allow: ["restore"] }, /requires a users file$/);
     await inTemporaryDirectory(async (directory) => {
       const signIn = join(directory, "users");
       await writeFile(signIn, await userLine("alice", "correct horse"));
-      await refuses("::", { signIn }, /^others can reach ::, so the web UI needs TLS$/);
+      await refuses("::", { signIn }, /requires TLS, because :: is/);
       refuseOpenDoor("::", await readAccess({ signIn, behindProxy: "https://relight.example.com" }));
       await writeFile(signIn, "alice:correct horse");
-      await refuses("127.0.0.1", { signIn }, /users:1: this is not the line of a user$/);
+      await refuses("127.0.0.1", { signIn }, /users:1: invalid user entry$/);
     });
     refuseOpenDoor("127.0.0.1", await readAccess({}));
   });

@@ -40,7 +40,7 @@ export class Door implements Disposable {
     if (!this.settings.users) return null;
     const user = this.#sessions.userOf(request);
     if (user !== undefined) return user;
-    throw new RelightError("NOT_SIGNED_IN", "nobody has signed in");
+    throw new RelightError("NOT_SIGNED_IN", "not signed in");
   }
 
   /** Whether a request that was let in earlier, and is still open, would be let in now. */
@@ -68,16 +68,16 @@ export class Door implements Disposable {
 
 /** Throws NOT_ALLOWED for requests from other hosts. Through a proxy on this host, they come to a loopback address too. */
 function refuseOtherHosts(request: IncomingMessage, { proxy }: AccessSettings): void {
-  const rule = "without users, only the web UI's own host can see it";
+  const rule = "the web UI accepts only local connections when no users are configured";
   if (proxy || !isLoopback(request.socket.localAddress)) {
     throw new RelightError("NOT_ALLOWED", rule, {
-      hint: "Open it there, or through a tunnel to its loopback address. Or let people sign in: see docs/web.md.",
+      hint: "Open the web UI on its own host or through a tunnel, or configure a users file. See docs/web.md.",
     });
   }
   const sign = signOfProxy(request);
   if (sign === undefined) return;
-  throw new RelightError("NOT_ALLOWED", `${rule}, and a proxy has forwarded this request: ${sign}`, {
-    hint: "Everybody who reaches the proxy could read the messages in the backups. Make users, and name the proxy: see docs/web.md.",
+  throw new RelightError("NOT_ALLOWED", `${rule}, but this request came through a proxy (${sign})`, {
+    hint: "Anyone with access to the proxy could read backed-up messages. Configure a users file and the proxy's public URL. See docs/web.md.",
   });
 }
 
@@ -90,19 +90,19 @@ function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: 
   const name = hostname.replace(/^\[|\]$/g, "");
   const isOwn =
     isIP(name) > 0 || name === "localhost" || name === proxy?.hostname || tls?.current.names.checkHost(name);
-  if (!isOwn) throw refusal(`the web UI does not have the name "${name}"`);
+  if (!isOwn) throw refusal(`host name "${name}" is not allowed for the web UI`);
   const site = headers["sec-fetch-site"];
   const isPage = headers["sec-fetch-mode"] === "navigate" && method === "GET";
   if (site !== undefined && site !== "same-origin" && site !== "none" && !isPage) {
-    throw refusal("another web site has asked for this");
+    throw refusal("cross-site request rejected");
   }
   const { origin } = headers;
   if (method === "GET" || method === "HEAD" || origin === undefined) return;
   if (origin !== proxy?.origin && URL.parse(origin)?.host !== host)
-    throw refusal(`the web site ${origin} has asked for this`);
+    throw refusal(`cross-origin request from ${origin} rejected`);
 }
 
 const refusal = (text: string): RelightError =>
   new RelightError("NOT_ALLOWED", text, {
-    hint: "Open the web UI by the address that it printed. Name the proxy that it is behind: see docs/web.md.",
+    hint: "Open the web UI at the URL printed on startup. If you use a reverse proxy, configure its public URL. See docs/web.md.",
   });

@@ -13,7 +13,7 @@ export function signOfProxy({
   httpVersion,
 }: Pick<IncomingMessage, "headers" | "httpVersion">): string | undefined {
   const header = Object.keys(headers).find((name) => proxyHeader.test(name));
-  if (header) return `it has the header ${header}`;
+  if (header) return `${header} header present`;
   // A bare `proxy_pass` of nginx adds no header, but speaks HTTP/1.0, which no browser does.
-  return httpVersion === "1.0" ? "it uses HTTP/1.0, as nginx does" : undefined;
+  return httpVersion === "1.0" ? "HTTP/1.0, the nginx default" : undefined;
 }

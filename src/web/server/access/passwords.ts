@@ -9,7 +9,7 @@ const keyBytes = 32;
 
 /** A line of a file of users: "alice:scrypt:<salt>:<key>". */
 export async function userLine(name: string, password: string): Promise<string> {
-  if (!/^[^\s:#][^:\n]*$/.test(name)) throw new RelightError("USAGE", `"${name}" cannot be the name of a user`);
+  if (!/^[^\s:#][^:\n]*$/.test(name)) throw new RelightError("USAGE", `invalid user name "${name}"`);
   const salt = randomBytes(16);
   const key = await keyOf(password, salt);
   return `${name}:scrypt:${salt.toString("base64url")}:${key.toString("base64url")}`;
@@ -26,15 +26,15 @@ export function readUsers(text: string, path: string, warn?: (text: string) => v
     if (line.trim() === "" || line.trim().startsWith("#")) continue;
     const [, name, hash] = /^([^:]+):(scrypt:[\w-]{22}:[\w-]{43})$/.exec(line.trim()) ?? [];
     if (name !== undefined && hash !== undefined) users.set(name, hash);
-    else damage ??= `${path}:${index + 1}: this is not the line of a user`;
+    else damage ??= `${path}:${index + 1}: invalid user entry`;
   }
   if (damage === undefined && users.size > 0) return users;
   if (!warn || (damage !== undefined && users.size === 0)) {
-    throw new RelightError("USAGE", damage ?? `${path} has no user`, {
-      hint: hintWith`Make one with: ${suggested`relight web user <name>`}`,
+    throw new RelightError("USAGE", damage ?? `${path} contains no users`, {
+      hint: hintWith`Create a user entry with: ${suggested`relight web user <name>`}`,
     });
   }
-  warn(damage ? `${damage}, so it is skipped` : `${path} has no user, so nobody can sign in`);
+  warn(damage ? `${damage} (skipped)` : `${path} contains no users, so nobody can sign in`);
   return users;
 }
 

@@ -22,6 +22,6 @@ it("logs failed sign-ins without what was typed, and refuses a try that comes to
   const tries = await Promise.allSettled([1, 2, 3, 4, 5].map(() => sessions.begin(request, "alice", "typo")));
   const codes = tries.map((one) => one.status === "rejected" && one.reason.code);
   assert.deepEqual(codes, [...Array(4).fill("NOT_SIGNED_IN"), "LOCKED"]);
-  assert.equal(log[0], "a sign-in from 127.0.0.1 with an unknown name failed");
-  assert.equal(log.at(-1), "a sign-in from 127.0.0.1 as alice failed, 4 times in a row");
+  assert.equal(log[0], "sign-in failed for an unknown user from 127.0.0.1");
+  assert.equal(log.at(-1), "sign-in failed for user alice from 127.0.0.1 (4 consecutive failures)");
 });

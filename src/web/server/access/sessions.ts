@@ -41,7 +41,7 @@ export class Sessions {
   /** Returns the header that signs somebody in. Throws NOT_SIGNED_IN, LOCKED. */
   async begin(request: IncomingMessage, user: unknown, password: unknown): Promise<string> {
     if (this.#waiting >= mostWaiting) {
-      throw new RelightError("LOCKED", "too many people sign in at once", { hint: "Try again in a minute." });
+      throw new RelightError("LOCKED", "too many concurrent sign-in attempts", { hint: "Try again in a minute." });
     }
     this.#waiting++;
     const from = request.socket.remoteAddress ?? "an unknown address";
@@ -49,7 +49,7 @@ export class Sessions {
     const checked = this.#last.then(() => this.#check(from, String(user), String(password)));
     this.#last = checked.catch(() => {}).finally(() => this.#waiting--);
     const hash = await checked;
-    if (hash === undefined) throw new RelightError("NOT_SIGNED_IN", "the name or the password is wrong");
+    if (hash === undefined) throw new RelightError("NOT_SIGNED_IN", "invalid user name or password");
     const secret = randomBytes(32).toString("base64url");
     this.forgetEnded();
     this.#sessions.set(hashOf(secret), { user: String(user), password: hash, usedAt: this.#clock.monotonic() });
@@ -89,7 +89,7 @@ export class Sessions {
     const waitMs = this.#failed.waitMs(who, this.#clock.monotonic());
     if (waitMs > 0) {
       const hint = `Try again in ${spanText(waitMs, { roundUp: true, inWords: true })}.`;
-      throw new RelightError("LOCKED", "there were too many wrong passwords", { hint });
+      throw new RelightError("LOCKED", "too many failed sign-in attempts", { hint });
     }
     const hash = this.#settings.users?.current.get(user);
     const isKnown = hash !== undefined;
@@ -100,8 +100,8 @@ export class Sessions {
     await this.#clock.sleep(wrongMs);
     const count = this.#failed.add(who, this.#clock.monotonic());
     // An unknown name may be a password that was typed into the wrong field.
-    const name = isKnown ? `as ${user}` : "with an unknown name";
-    this.#log(`a sign-in from ${from} ${name} failed${count > 1 ? `, ${count} times in a row` : ""}`);
+    const name = isKnown ? `user ${user}` : "an unknown user";
+    this.#log(`sign-in failed for ${name} from ${from}${count > 1 ? ` (${count} consecutive failures)` : ""}`);
     return undefined;
   }
 

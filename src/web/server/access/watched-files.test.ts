@@ -59,7 +59,7 @@ describe("a web UI that is running", () => {
         const change = async (users: string): Promise<void> => {
           const seen = log.length;
           await mountSecret(directory, { users });
-          await eventually(() => assert.match(log.slice(seen).join(), /has read the users again/), 5);
+          await eventually(() => assert.match(log.slice(seen).join(), /reloaded the users file/), 5);
         };
         const [ofAlice, ofBob = ""] = [await signIn("alice"), await signIn("bob")];
         const events = await ask("events", { headers: { cookie: ofBob } });
@@ -98,9 +98,9 @@ describe("a web UI that is running", () => {
           assert.equal(fingerprint256, new X509Certificate(certificate).fingerprint256);
         };
         for (const [crt, key, fault] of [
-          [renewed, oldKey, /key is not the key of .*crt$/],
-          [renewed + ca.slice(0, 200), newKey, /crt is no certificate$/],
-          [renewed, newKey.slice(0, 100), /key is no private key/],
+          [renewed, oldKey, /key does not match certificate .*crt$/],
+          [renewed + ca.slice(0, 200), newKey, /crt is not a valid certificate$/],
+          [renewed, newKey.slice(0, 100), /key is not a valid private key/],
         ] as const) {
           await mountSecret(directory, { crt, key });
           await eventually(() => assert.match(log.at(-1) ?? "", fault), 5);
@@ -134,18 +134,21 @@ describe("a file of users that changes", () => {
 
   it("removes a user even if another line has a typo", async () => {
     const text = `${alice}\ncarol:secret`;
-    assert.deepEqual(await after(text, text), ["alice", "FILE:2: this is not the line of a user, so it is skipped"]);
+    assert.deepEqual(await after(text, text), ["alice", "FILE:2: invalid user entry (skipped)"]);
   });
 
   it("removes the last user", async () => {
-    assert.deepEqual(await after(`#${alice}`, `#${alice}`), ["", "FILE has no user, so nobody can sign in"]);
+    assert.deepEqual(await after(`#${alice}`, `#${alice}`), ["", "FILE contains no users, so nobody can sign in"]);
   });
 
   it("keeps the users, with one warning, if it is missing or no line is whole", async () => {
     for (const text of [null, alice.slice(0, 20)]) {
       const [names, ...warnings] = await after(text, text, text, text);
       assert.deepEqual([names, warnings.length], ["alice,bob", 1]);
-      assert.match(warnings.join(), /^the web UI keeps the users that it read before: .*FILE/);
+      assert.match(
+        warnings.join(),
+        /^the web UI failed to reload the users file and is still using the previous version: .*FILE/,
+      );
     }
   });
 

@@ -69,9 +69,11 @@ export class WatchedFiles<Value> {
       if (found instanceof Error) throw found;
       this.#current = parse(found, log);
       for (const listener of this.#listeners) listener();
-      log(`the web UI has read ${title} again: ${paths[0]}`, "reloaded");
+      log(`the web UI reloaded ${title}: ${paths[0]}`, "reloaded");
     } catch (error) {
-      log(`the web UI keeps ${title} that it read before: ${asRelightError(error).message}`);
+      log(
+        `the web UI failed to reload ${title} and is still using the previous version: ${asRelightError(error).message}`,
+      );
     }
   }
 

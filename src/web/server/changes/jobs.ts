@@ -40,8 +40,8 @@ export class Jobs {
   get(id: string): JobDocument {
     const job = this.#jobs.get(id);
     if (job) return job.document;
-    throw new RelightError("OBJECT_MISSING", `there is no job ${id}`, {
-      hint: "It ended long ago, or the agent was restarted.",
+    throw new RelightError("OBJECT_MISSING", `job ${id} not found`, {
+      hint: "The job finished too long ago, or the agent was restarted.",
     });
   }
 
@@ -50,8 +50,8 @@ export class Jobs {
     const { onChange, note, signal } = this.#options;
     const running = [...this.#jobs.values()].find(({ document }) => document.state === "running");
     if (running || this.#running) {
-      throw new RelightError("LOCKED", `something else runs: ${running?.document.what ?? "it begins"}`, {
-        hint: "Wait until it has ended.",
+      throw new RelightError("LOCKED", `another job is ${running ? `running: ${running.document.what}` : "starting"}`, {
+        hint: "Wait for the running job to finish, then retry.",
       });
     }
     const id = randomBytes(6).toString("hex");

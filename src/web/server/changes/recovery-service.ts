@@ -112,16 +112,18 @@ export class RecoveryService {
   async begin({ plan, confirm }: RecoverOrder, user: string): Promise<JobDocument> {
     const open = this.#open;
     if (!open || open.document.plan !== plan) {
-      throw new RelightError("PLAN_OUTDATED", "there is a newer plan", { hint: "Look at the cluster again." });
+      throw new RelightError("PLAN_OUTDATED", "the recovery plan is out of date", {
+        hint: "Refresh the cluster status to get a new plan.",
+      });
     }
     const { command, steps, confirm: wanted } = open.document;
     if (wanted.some((word, index) => confirm[index] !== word)) {
-      throw new RelightError("USAGE", `to confirm it, these have to be typed: ${wanted.join(", ")}`);
+      throw new RelightError("USAGE", `to confirm the recovery, type: ${wanted.join(", ")}`);
     }
     const job = await this.#jobs.begin({
       user,
       command,
-      what: "Recovery of the cluster",
+      what: "Cluster recovery",
       steps: steps.map(({ text }) => text),
       work: (running, signal) => this.#recover(open, running, signal, user),
     });
@@ -145,7 +147,7 @@ export class RecoveryService {
         repository,
         only: new Set(plan.steps.map(({ id }) => id)),
         tool: this.#servers.tool,
-        occasion: `${user} ordered it on the page`,
+        occasion: `${user} started the recovery from the web UI`,
       },
       { signal, onEvent: stepReporter(job) },
     );
@@ -155,7 +157,7 @@ export class RecoveryService {
       showSummary(job, lossReport, repositoryOptions, (account = "") => connectionOptions({ account }));
     if (status !== "whole" && status !== "recovered") {
       const hint = left.map(({ text, hint }) => `${text}: ${hint}`).join(" ");
-      throw new RelightError("PARTIAL", summary, { hint: hint || "Look at the cluster again." });
+      throw new RelightError("PARTIAL", summary, { hint: hint || "Refresh the cluster status to get a new plan." });
     }
     return summary;
   }
@@ -188,7 +190,7 @@ function stepReporter(job: RunningJob): (event: RecoveryEvent) => void {
       begun.set(id, { text: stepText(event.step), state: state === "done" ? "done" : "failed", note });
       show();
     } else if (event.kind === "waiting") show(`Waiting: ${event.step.why}`);
-    else if (event.kind === "looking") show("Looking at the cluster");
+    else if (event.kind === "looking") show("Checking the cluster");
     else if (event.kind === "notice") show(event.text);
     else if (event.kind === "changed") show(event.changes.join("; "));
   };

@@ -16,14 +16,14 @@ export async function releaseJob(
 ): Promise<Omit<JobOrder, "user">> {
   const keys = await streamsToRelease(repository, incident ?? true, incident ? [] : [`${account}/${stream}`]);
   const expected = incident || keys.length > 1 ? countText(keys.length, "stream") : stream;
-  if (confirm !== expected) throw new RelightError("USAGE", `"${expected}" has to be typed to confirm it`);
+  if (confirm !== expected) throw new RelightError("USAGE", `type "${expected}" to confirm`);
   return {
-    what: `Release of the loss of ${shortNameList(keys)}`,
+    what: `Accept data loss in ${shortNameList(keys)}`,
     command: shellCommand`relight release ${incident ? [] : keys} --lost ${incident} ${{ typed }}`,
     steps: [],
     work: async () => {
       await releaseStreams(repository, keys, { tool });
-      return "It was intended. Retention may now delete the backups from before it.";
+      return "Data loss accepted. Retention can now delete the backups from before the loss.";
     },
   };
 }

@@ -56,7 +56,7 @@ describe("a restore on the page", () => {
     const { text, steps, target } = await page.ended(
       await page.post<JobDocument>("/api/restore", { plan: id, confirm: "ORDERS_COPY" }),
     );
-    assert.equal(text, "30 messages are back in ORDERS_COPY.");
+    assert.equal(text, "Restored 30 messages to ORDERS_COPY.");
     assert.deepEqual(target, ["Target: account $G"]);
     assert.deepEqual(new Set(steps.map(({ state }) => state)), new Set(["done"]));
     assert.equal((await readStream(server.nc, "ORDERS_COPY")).messages.length, 30);
@@ -67,10 +67,7 @@ describe("a restore on the page", () => {
     const replaced = await page.ended(
       await page.post<JobDocument>("/api/restore", { plan: replacing.plan, confirm: "ORDERS" }),
     );
-    assert.match(
-      replaced.text,
-      /^30 messages are back in ORDERS\. The stream that was replaced is in the held snapshot \d{8}T/,
-    );
+    assert.match(replaced.text, /^Restored 30 messages to ORDERS\. Saved the previous state as snapshot \d{8}T/);
     assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 30);
 
     const [back, inBackup] = replaced.summary ?? [];
@@ -80,7 +77,7 @@ describe("a restore on the page", () => {
       JSON.stringify(inBackup),
     );
 
-    const [first, second] = ["Restore of ORDERS as ORDERS_COPY", "Restore of ORDERS"];
+    const [first, second] = ["Restore ORDERS as ORDERS_COPY", "Restore ORDERS"];
     // The end is written down a moment after the page shows it.
     await eventually(async () => {
       const changes = (await listChanges(repository)).map(({ user, what, state }) => `${user}: ${what}: ${state}`);
@@ -223,7 +220,7 @@ describe("a restore on the page", () => {
 
     assert.match(await plan("undo", { stream: "ORDERS" }), /^30 messages come back/);
     assert.match(await plan("undo", { to: at, key: "mode" }), /1 key is changed back: mode/);
-    assert.match(await plan("undo", { to: at, key: "size" }), /^Nothing differs/);
+    assert.match(await plan("undo", { to: at, key: "size" }), /^Nothing has changed/);
     assert.match(await plan("restore", { at, replace: true }), /restore 2 messages/);
     for (const request of [{ at }, { at: null }, { at: null, others: ["ORDERS"] }])
       assert.match(await plan("restore", { ...request, merge: true }), /1 key (?:differs from the backup|stays)/);
@@ -256,8 +253,8 @@ describe("a restore on the page", () => {
     );
     const { plan, confirm } = await page.post<RestorePlanDocument>("/api/restore/plan", { ...request, replace: true });
     const { text, steps } = await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm }));
-    assert.equal(text, "2 streams were restored.");
-    assert.match(steps[0]?.note ?? "", /^3 messages are back in A\. .* held snapshot/);
+    assert.equal(text, "2 streams restored.");
+    assert.match(steps[0]?.note ?? "", /^Restored 3 messages to A\. .* safety backup/);
     for (const name of ["A", "B"]) assert.equal((await readStream(server.nc, name)).messages.length, 3);
     await page.post("/api/backups", {}, 403);
   });

@@ -97,7 +97,7 @@ export class RestoreService implements AsyncDisposable {
       { account, stream, others, incident, at: null, as: null, replace: false, merge: true },
       signal,
     );
-    const rest = `This plan is for the account ${account}. The incident has ${countText(later.length, "more account")}: undo again for each. The command in its alarm takes them all, with origins before their copies.`;
+    const rest = `This plan covers only account ${account}. The incident affects ${countText(later.length, "more account")}, so repeat the undo for each. Alternatively, the command in the alarm restores all accounts, origin streams first.`;
     return later.length === 0 ? plan : { ...plan, warnings: [rest, ...plan.warnings] };
   }
 
@@ -105,21 +105,24 @@ export class RestoreService implements AsyncDisposable {
   async begin({ plan, confirm }: RestoreOrder, user: string): Promise<JobDocument> {
     const open = this.#open;
     if (open?.document.plan !== plan || this.#clock.monotonic() > open.until) {
-      throw new RelightError("PLAN_OUTDATED", "this plan is old, or there is a newer one", {
-        hint: "Make the plan again.",
+      throw new RelightError("PLAN_OUTDATED", "the plan has expired or was replaced by a newer plan", {
+        hint: "Create a new plan.",
       });
     }
     const { request, document } = open;
-    if (confirm !== document.confirm)
-      throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
+    if (confirm !== document.confirm) throw new RelightError("USAGE", `type "${document.confirm}" to confirm`);
     this.#open = undefined;
-    const undo = request.consumer ? `Undo of consumer "${request.consumer}"` : request.at ? "Undo" : "Undo of the loss";
-    const what = request.isUndo ? undo : request.merge ? "Merge" : "Restore";
+    const undo = request.consumer
+      ? `Reset consumer "${request.consumer}" on`
+      : request.at
+        ? "Revert"
+        : "Undo data loss in";
+    const what = request.isUndo ? undo : request.merge ? "Merge into" : "Restore";
     const order: JobOrder = {
       user,
       steps: open.steps,
       command: document.command,
-      what: `${what} of ${shortNameList(namesOf(request))}${request.as ? ` as ${request.as}` : ""}`,
+      what: `${what} ${shortNameList(namesOf(request))}${request.as ? ` as ${request.as}` : ""}`,
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
     try {
@@ -165,8 +168,8 @@ export class RestoreService implements AsyncDisposable {
       });
     } catch (error) {
       if (!isRelightError(error) || error.code === "SITE_MISMATCH" || signal.aborted) throw error;
-      const what = isConnected ? "No plan could be made" : "No server was asked whether this is possible";
-      const warnings = [`${what}: ${error.message}. The command will check it.`];
+      const what = isConnected ? "Failed to create a plan" : "Could not check the plan against a server";
+      const warnings = [`${what}: ${error.message}. The command below runs its own checks.`];
       return {
         ...about,
         plan: "",
@@ -174,10 +177,10 @@ export class RestoreService implements AsyncDisposable {
         refusals: [],
         steps: [
           request.consumer
-            ? `Put consumer "${request.consumer}" back`
+            ? `Reset consumer "${request.consumer}"`
             : request.isUndo
-              ? `Bring back what ${keys[0]} has lost`
-              : `Restore ${shortNameList(keys)} from ${at === null ? "the newest backup" : timeText(at)}`,
+              ? `Restore the lost messages of ${keys[0]}`
+              : `Restore ${shortNameList(keys)} from ${at === null ? "the latest backup" : timeText(at)}`,
         ],
       };
     }
@@ -220,7 +223,7 @@ export class RestoreService implements AsyncDisposable {
       showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
     if (isSeveral) return [severalResult(results), ...notes].join("\n");
     const [result] = results;
-    if (result?.status === "skipped") return [`${request.stream} was left as it is.`, ...notes].join("\n");
+    if (result?.status === "skipped") return [`${request.stream} was not changed.`, ...notes].join("\n");
     if (result?.status !== "restored") {
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
     }
@@ -298,7 +301,7 @@ const foundTexts = ({ accidents, consumerAccident }: ChosenBackups): readonly st
     : accidents.map((one, at) =>
         at === 0
           ? `${accidentText(one)}.`
-          : `${isLaterLimit(one, accidents) ? "Later" : "Earlier"}, ${accidentText(one)}. Undo again for that.`,
+          : `${isLaterLimit(one, accidents) ? "Later" : "Earlier"}, ${accidentText(one)}. That loss requires a separate undo.`,
       );
 
 /** What a dry run has found. Throws its error if the only stream has no plan. */
@@ -313,7 +316,9 @@ function plannedOf(
   const [result] = results;
   const plan = result?.plan;
   if (!plan)
-    throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${stream}`);
+    throw result && "error" in result
+      ? result.error
+      : new RelightError("INTERNAL", `no plan was created for ${stream}`);
   return {
     appends: plan.merge?.mayAppend || request.append ? (request.append ?? plan.merge?.way === "append") : undefined,
     refusals: refusalsOf(plan, chosen),
@@ -332,23 +337,32 @@ function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocume
   if (chosen.choices.consumer) {
     return [
       {
-        text: "The consumer has missed no message, and repeats none",
-        hint: "To deliver messages again, pick an earlier moment.",
+        text: "The consumer has not skipped or repeated any messages",
+        hint: "To redeliver messages, select an earlier point in time.",
       },
     ];
   }
   if (limits.length > 0) {
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
-    return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];
+    return [{ text: `Restoring the lost messages would exceed the limits of ${plan.stream}`, hint }];
   }
   const differing = plan.keys && !chosen.choices.endsLoss && keptKeys(plan.keys);
   if (differing) return [differing];
   if (plan.keys && chosen.request.at) {
-    return [{ text: "Nothing differs from what was there at that moment", hint: "Pick an earlier moment or value." }];
+    return [
+      {
+        text: "Nothing has changed since the selected point in time",
+        hint: "Select an earlier point in time or value.",
+      },
+    ];
   }
-  const hint = "Pick an earlier moment or backup, and restore that into the stream.";
+  const hint = "Select an earlier point in time or backup, and merge it into the stream.";
   if (!chosen.choices.endsLoss && (chosen.unproven || plan.merge?.consumed))
-    return [{ text: `Cannot tell whether the missing jobs of ${plan.stream} were finished or purged`, hint }];
+    return [
+      { text: `Cannot determine whether the messages missing from ${plan.stream} were acknowledged or purged`, hint },
+    ];
   const kept = plan.merge?.removedAgain.length ? " that its limits allow" : "";
-  return chosen.choices.endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup${kept}`, hint }];
+  return chosen.choices.endsLoss
+    ? []
+    : [{ text: `${plan.stream} already contains every message in this backup${kept}`, hint }];
 }

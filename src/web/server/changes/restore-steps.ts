@@ -30,9 +30,9 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
   const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
   const also = consumers.length > 0 ? ` and ${countText(consumers.length, "consumer")}` : "";
   return [
-    ...(action === "replace" ? [`Save the ${stream} that is there as a held snapshot, and delete it`] : []),
+    ...(action === "replace" ? [`Take a safety backup of the existing stream ${stream}, then delete the stream`] : []),
     `Create ${where}, and restore ${countText(messages, "message")}${also}`,
-    "Read it back, and compare it with the backup",
+    "Verify the restored stream against the backup",
   ];
 }
 
@@ -45,40 +45,40 @@ export function keptKeys({
   const word = entryWord(kind);
   const differ = (count: number): string =>
     `${countText(count, word)} ${count === 1 ? "differs" : "differ"} from the backup`;
-  const reasons = Map.groupBy(keys, ({ reason }) => reason ?? "its lifetime is over");
+  const reasons = Map.groupBy(keys, ({ reason }) => reason ?? "TTL expired");
   const texts = [
-    ...(newer > 0 ? [`${differ(newer)}, but a merge brings back only missing ${word}s`] : []),
+    ...(newer > 0 ? [`${differ(newer)}, but a merge restores only missing ${word}s`] : []),
     ...Array.from(
       reasons,
-      ([reason, some]) => `${shortNameList(some.map(({ key }) => `"${key}"`))} cannot go back: ${reason}`,
+      ([reason, some]) => `${shortNameList(some.map(({ key }) => `"${key}"`))} cannot be reverted: ${reason}`,
     ),
   ];
   if (texts.length === 0) return undefined;
   const hint =
     newer > 0
-      ? `For the old values, pick a moment on the stream's page, and choose “take every ${word} back to that moment”, or open one ${word} there.`
-      : "Pick another moment, or download the value.";
+      ? `To restore old values, select a point in time on the stream's page. Then choose “Revert all ${word}s to this point in time”, or open a single ${word}.`
+      : "Select another point in time, or download the value.";
   return { text: texts.join(". "), hint };
 }
 
 /** Pure. */
 export function planWarnings({ warnings, changes }: RestorePlan): readonly string[] {
   const unasked = changes.filter((change) => !change.startsWith("renamed "));
-  return [...warnings, ...unasked.map((text) => `Not as in the backup: ${text}.`)];
+  return [...warnings, ...unasked.map((text) => `Differs from the backup: ${text}.`)];
 }
 
 /** The steps of the job, in the order of {@link showEvent}. Pure. */
 export function jobSteps(plan: RestorePlan, account: string): readonly string[] {
-  const reading = `Read the backup of ${plan.stream}, and check it`;
-  if (plan.keys) return [reading, "Save the bucket as a held snapshot, and write the old values", "Record the result"];
+  const reading = `Read and verify the backup of ${plan.stream}`;
+  if (plan.keys) return [reading, "Take a safety backup of the bucket and write the old values", "Record the result"];
   if (!plan.merge) return [reading, ...planSteps(plan, account)];
   if (plan.merge.way === "reset") return ["Reset the consumer", "Record the result"];
   if (plan.merge.way === "append") return [reading, "Publish the lost messages", "Record the result"];
   return [
     reading,
-    ...(plan.merge.found === "missing" ? [] : ["Hold off publishers, and save the stream as a held snapshot"]),
-    plan.merge.moved?.isAlone ? "Build the stream again" : "Bring the messages back",
-    "Check the stream, and open it for publishers",
+    ...(plan.merge.found === "missing" ? [] : ["Block publishers and take a safety backup"]),
+    plan.merge.moved?.isAlone ? "Rebuild the stream" : "Restore the messages",
+    "Verify the stream and unblock publishers",
   ];
 }
 
@@ -89,31 +89,31 @@ export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
   if (event.kind === "checking") job.step(0, percent(event.bytes, event.totalBytes));
   else if (event.kind === "safety-snapshot" || event.kind === "blocking") job.step(1);
   else if (event.kind === "sending") job.step(last - 1, percent(event.bytes, event.totalBytes));
-  else if (event.kind === "finishing") job.step(last - 1, "the server builds the stream");
-  else if (event.kind === "replicating") job.step(last, "the other replicas catch up");
+  else if (event.kind === "finishing") job.step(last - 1, "waiting for the server to load the stream");
+  else if (event.kind === "replicating") job.step(last, "waiting for replicas to catch up");
   else if (event.kind === "opened") job.step(last);
   else if (event.kind === "notice") job.show({ text: `${event.stream}: ${event.text}.` });
   else if (event.kind === "put-back" || event.kind === "putting-back") {
-    job.show({ text: "The restore failed. The stream that was there is put back." });
+    job.show({ text: "The restore failed. Rolling back to the original stream." });
   }
 }
 
 /** Sentences as one paragraph. Each warning begins a line of its own. Pure. */
 export const resultLines = (sentences: readonly string[]): string =>
-  sentences.reduce((text, next) => text + (/^(?:warning|note|wrong):/i.test(next) ? "\n" : " ") + next);
+  sentences.reduce((text, next) => text + (/^(?:warning|note|wrong|action required):/i.test(next) ? "\n" : " ") + next);
 
 /** What a restore did, in some sentences. Pure. */
 export function resultText(done: ExecutedRestore): string {
   const { plan, info, outcome, safetySnapshot } = done;
-  const expiry = safetySnapshot ? [`The held snapshot is kept until ${timeText(safetyHoldEnd(safetySnapshot))}.`] : [];
+  const expiry = safetySnapshot ? [`The safety backup is kept until ${timeText(safetyHoldEnd(safetySnapshot))}.`] : [];
   if (plan.keys && done.keys) return resultLines([...linesOf(keysResultText(plan.keys, done.keys, done)), ...expiry]);
   if (plan.merge) return resultLines([...linesOf(mergeResultText(done, plan.merge, true)), ...expiry]);
   const { messages } = info.state;
   return resultLines([
-    `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
-    ...(safetySnapshot ? [`The stream that was replaced is in the held snapshot ${safetySnapshot}.`] : []),
+    `Restored ${countText(messages, "message")} to ${info.config.name}.`,
+    ...(safetySnapshot ? [`Saved the previous state as snapshot ${safetySnapshot}.`] : []),
     ...expiry,
-    ...(outcome.faults ?? []).map(({ text, hint }) => `Wrong: ${text}. ${hint}`),
+    ...(outcome.faults ?? []).map(({ text, hint }) => `Action required: ${text}. ${hint}`),
     ...outcome.notes.map((note) => `Note: ${note}.`),
   ]);
 }

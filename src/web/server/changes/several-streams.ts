@@ -2,7 +2,7 @@ import { RelightError } from "../../../errors.ts";
 import { fewMerges, manyMergesLines, manyMergesWarnings } from "../../../restore/merge/report/many-merges.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
-import { countText, shortNameList } from "../../../text/text.ts";
+import { countText, nameList, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
 import { keptKeys, planSteps, planWarnings, resultText } from "./restore-steps.ts";
@@ -24,15 +24,18 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
       return kept ? { ...kept, text: `${stream}: ${kept.text}` } : [];
     });
     const nothing = {
-      text: "Nothing of this backup can come back into these streams",
-      hint: "Pick an earlier backup.",
+      text: "This backup contains nothing to restore into the selected streams",
+      hint: "Select an earlier backup.",
     };
     refusals.push(...(differing.length > 0 ? differing : [nothing]));
   }
   if (plans.length > fewMerges && plans.every(({ merge, keys }) => merge ?? keys)) {
     const more = refusals.splice(fewMerges).length;
     if (more > 0)
-      refusals.push({ text: `There are ${countText(more, "more reason")}`, hint: "The command lists them." });
+      refusals.push({
+        text: `${countText(more, "more error")} not shown`,
+        hint: "Run the restore from the command line to list all errors.",
+      });
     return { refusals, steps: manyMergesLines(plans), warnings: manyMergesWarnings(plans) };
   }
   const what = (plan: RestorePlan): string => {
@@ -41,14 +44,22 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
       return planSteps(plan, account)
         .map((step) => step.replace(/(?<![.:])$/, "."))
         .join(" ");
-    if (plan.merge?.consumed) return "Cannot tell whether its missing jobs were finished or purged. It stays as it is.";
-    return "It has every message of this backup, and stays as it is.";
+    if (plan.merge?.consumed)
+      return "Will be skipped: cannot determine whether the missing messages were acknowledged or purged.";
+    return "Will be skipped: the stream already contains every message in this backup.";
   };
   return {
     refusals,
     steps: plans.map((plan) => `${plan.stream}: ${what(plan)}`),
-    warnings: plans.flatMap((plan) => planWarnings(plan).map((text) => `${plan.stream}: ${text}`)),
+    warnings: sharedWarnings(plans),
   };
+}
+
+/** Each warning once, with the streams it applies to. */
+function sharedWarnings(plans: readonly RestorePlan[]): readonly string[] {
+  const warnings = plans.flatMap((plan) => planWarnings(plan).map((text) => ({ text, stream: plan.stream })));
+  const byText = Map.groupBy(warnings, ({ text }) => text);
+  return [...byText].map(([text, group]) => `${nameList(group.map(({ stream }) => stream))}: ${text}`);
 }
 
 /** Changes the step of one stream. The job's steps are the names of its streams. */
@@ -59,7 +70,7 @@ export function showStream(job: RunningJob, stream: string, change: Omit<Cluster
 export function showResult(result: StreamRestoreResult, job: RunningJob): void {
   if ("error" in result) showStream(job, result.stream, { state: "failed", note: result.error.message });
   else {
-    const note = result.status === "restored" ? resultText(result.done) : "Left as it is.";
+    const note = result.status === "restored" ? resultText(result.done) : "Not changed.";
     showStream(job, result.stream, { state: "done", note });
   }
 }
@@ -68,13 +79,17 @@ export function showResult(result: StreamRestoreResult, job: RunningJob): void {
 export function severalResult(results: readonly StreamRestoreResult[]): string {
   const failed = results.filter((result) => "error" in result);
   const restored = results.filter(({ status }) => status === "restored").length;
-  const text = `${countText(restored, "stream")} ${restored === 1 ? "was" : "were"} restored`;
+  const text = `${countText(restored, "stream")} restored`;
   const faults = results.flatMap((result) =>
     result.status === "restored"
-      ? (result.done.outcome.faults ?? []).map((fault) => `Wrong: ${result.stream}: ${fault.text}. ${fault.hint}`)
+      ? (result.done.outcome.faults ?? []).map(
+          (fault) => `Action required: ${result.stream}: ${fault.text}. ${fault.hint}`,
+        )
       : [],
   );
   if (!failed[0]) return [`${text}.`, ...faults].join("\n");
   const { code, hint } = failed[0].error;
-  throw new RelightError(code, `${text}, but not ${shortNameList(failed.map(({ stream }) => stream))}`, { hint });
+  throw new RelightError(code, `${text}, but failed to restore ${shortNameList(failed.map(({ stream }) => stream))}`, {
+    hint,
+  });
 }

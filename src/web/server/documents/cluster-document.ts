@@ -48,14 +48,14 @@ export function adviceDocument(
 ): ClusterAdvice {
   const byHand = steps.flatMap(({ text, command }) => (command ? [] : [text]));
   const givenUp = recovery ? [...recovery.accept, ...recovery.words.released] : [];
-  const accepted = givenUp.length > 0 ? ` It accepts the loss in ${shortNameList(givenUp, 3)}.` : "";
+  const accepted = givenUp.length > 0 ? ` This accepts the data loss in ${shortNameList(givenUp, 3)}.` : "";
   // For a failed server, the page has its own way to a removal.
   const command = servers.length === 0 ? otherwise?.command : undefined;
   return {
     cause,
     losses,
-    steps: recovery === null ? [...byHand, "Then look again."] : byHand,
-    work: recovery && `The recovery will ${work ?? "change no stream"}.${accepted}`,
+    steps: recovery === null ? [...byHand, "Then refresh the cluster status."] : byHand,
+    work: recovery && `The recovery will ${work ?? "not change any stream"}.${accepted}`,
     otherwise: otherwise && command ? { text: otherwise.text, command: complete(command) } : null,
   };
 }
@@ -66,8 +66,8 @@ export function standaloneDocument({
   version,
 }: Pick<ServerInfo, "server_name" | "version">): ClusterDocument {
   return {
-    summary: "This server belongs to no cluster, so there is nothing to recover but streams.",
-    servers: [{ name, version, state: "safe", text: "it answers" }],
+    summary: "This is a standalone server, so cluster recovery does not apply. You can still restore streams.",
+    servers: [{ name, version, state: "safe", text: "reachable" }],
     findings: [],
     steps: [],
     command: "",
@@ -81,16 +81,16 @@ const verbs: Readonly<Record<StepKind, (what: string) => string>> = {
   ask: (what) => `Decide on ${what}`,
   "add-node": () => "Add a server",
   "back-up-first": (what) => `Back up ${what}`,
-  salvage: (what) => `Save what can be read of ${what}`,
+  salvage: (what) => `Salvage the readable data of ${what}`,
   "peer-remove": (what) => `Remove ${what} from the cluster`,
-  "scale-down": (what) => `Give ${what} fewer replicas`,
-  "scale-up": (what) => `Give ${what} more replicas`,
-  "step-down": (what) => `Have ${what} choose another leader`,
+  "scale-down": (what) => `Reduce the replica count of ${what}`,
+  "scale-up": (what) => `Increase the replica count of ${what}`,
+  "step-down": (what) => `Elect a new leader for ${what}`,
   move: (what) => `Move ${what}`,
   "cancel-move": (what) => `Cancel the move of ${what}`,
-  evacuate: (what) => `Move everything away from ${what}`,
-  "meta-rescue": () => "Bring the cluster's own leader back",
-  "delete-stub": (what) => `Delete the empty ${what} that the cluster has created`,
+  evacuate: (what) => `Move all replicas off ${what}`,
+  "meta-rescue": () => "Recover the meta leader",
+  "delete-stub": (what) => `Delete the empty placeholder stream ${what}`,
   restore: (what) => `Restore ${what}`,
   "restore-consumers": (what) => `Restore the consumer positions of ${what}`,
 };
@@ -104,7 +104,7 @@ export function stepText({
 }: Pick<PlanStep, "id" | "kind" | "target" | "arguments">): string {
   const { server, account, stream, consumer } = target;
   const name = stream === null ? (server ?? id.slice(kind.length + 1)) : `${account}/${stream}`;
-  const from = kind === "restore" && takenAt !== null ? ` from its backup of ${timeText(takenAt)}` : "";
+  const from = kind === "restore" && takenAt !== null ? ` from the backup at ${timeText(takenAt)}` : "";
   return `${verbs[kind](consumer === null ? name : `consumer ${consumer} of ${name}`)}${from}`;
 }
 

@@ -13,7 +13,7 @@ const factsWith = (place: string) =>
 it("gives the age of the newest backup in a copy, and not that of the last run", () => {
   const [row] = copyRows(factsWith("/offsite"), [], now);
   assert.deepEqual([row?.state, row?.newestAt], ["safe", report.newestAt]);
-  assert.match(row?.text ?? "", /\/offsite is 3 hours old/);
+  assert.match(row?.text ?? "", /\/offsite: the latest backup is 3 hours old/);
 });
 
 it("has the state of the copy's alarm, and not that of another copy's", () => {

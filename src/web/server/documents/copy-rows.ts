@@ -14,7 +14,9 @@ export function copyRows(
     const state = alarms.find(({ id }) => ids.includes(id))?.state ?? (newestAt === null ? "late" : "safe");
     // The age of its newest backup is what a disaster would cost, however recently a run has ended.
     const age = newestAt && spanText(Math.max(0, now.getTime() - Date.parse(newestAt)), { inWords: true });
-    const text = age ? `The newest backup in the copy ${place} is ${age} old.` : `The copy ${place} has no backup yet.`;
+    const text = age
+      ? `Off-site copy ${place}: the latest backup is ${age} old.`
+      : `Off-site copy ${place}: no backups yet.`;
     return { name, place, newestAt, state, text };
   });
 }

@@ -21,10 +21,10 @@ export function drillRow({ id, at, report: { passed, streams, seconds } }: PastD
 }
 
 const phases = {
-  start: "Start a nats-server",
-  read: "Read what did not fit",
+  start: "Start nats-server",
+  read: "Verify the messages not restored",
   restore: "Restore",
-  restart: "Kill the server, and start it again",
+  restart: "Kill and restart the server",
   compare: "Compare every message and consumer",
 } as const;
 
@@ -43,7 +43,7 @@ export function drillDocument(drill: PastDrillReport): Omit<DrillDocument, "sign
       stream: keyOf(stream),
       messages,
       passed: differences.length === 0,
-      text: [...differences, ...notes].join("; ") || "the same",
+      text: [...differences, ...notes].join("; ") || "identical",
     })),
   };
 }

@@ -108,7 +108,7 @@ export function streamDocument(source: StreamSource): StreamDocument {
 function alarmEvent({ since, endedAt, until, text }: PastAlarm): StreamEvent {
   const end =
     endedAt && !until
-      ? ` (ended after ${spanText(Date.parse(endedAt) - Date.parse(since), { roundUp: true, inWords: true })})`
+      ? ` (resolved after ${spanText(Date.parse(endedAt) - Date.parse(since), { roundUp: true, inWords: true })})`
       : "";
   return { at: since, kind: "alarm", text: text + end };
 }
@@ -126,7 +126,7 @@ function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config
     const removed = before.messages - messages + (keepsAll ? lastSequence - before.lastSequence : 0);
     const isPurge = removed > before.messages / 2;
     if (removed <= 0 || !(isPurge || keepsAll)) return [];
-    const text = `${countText(removed, "message")} removed since the backup before`;
+    const text = `${countText(removed, "message")} removed since the previous backup`;
     return [{ at, kind: isPurge ? "purge" : "deleted", text, before: before.at }];
   });
 }

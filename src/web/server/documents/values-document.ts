@@ -73,6 +73,6 @@ export async function valueDownload(
 
 async function openAt(repository: Repository, stream: string, moment: Moment): Promise<StreamReader> {
   const [state] = await findStreams(repository, { ...moment, streams: [stream] });
-  if (!state) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${stream}`);
+  if (!state) throw new RelightError("STREAM_NOT_FOUND", `stream ${stream} not found in the repository`);
   return await StreamReader.open(repository, state);
 }

@@ -86,11 +86,11 @@ export async function readJson(request: IncomingMessage): Promise<Readonly<Recor
   let bytes = 0;
   for await (const part of request as AsyncIterable<Buffer>) {
     bytes += part.length;
-    if (bytes > mostBytes) throw new RelightError("USAGE", `a request may have ${mostBytes} bytes`);
+    if (bytes > mostBytes) throw new RelightError("USAGE", `the request body exceeds the limit of ${mostBytes} bytes`);
     parts.push(part);
   }
   if (bytes === 0) return {};
   const content = jsonIn<unknown>(Buffer.concat(parts).toString());
   if (typeof content === "object" && content !== null) return content as Record<string, unknown>;
-  throw new RelightError("USAGE", "the request is no JSON object");
+  throw new RelightError("USAGE", "the request body must be a JSON object");
 }

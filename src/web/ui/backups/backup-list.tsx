@@ -12,7 +12,7 @@ export function BackupList() {
   const { document, trouble } = useDocument<BackupsDocument>(path);
   // A run that could not write to the repository is not in the list.
   const failure = useDocument<AgentDocument>("agent").document?.backups?.failure;
-  if (!document) return <Pending trouble={trouble} title="The backups cannot be listed." />;
+  if (!document) return <Pending trouble={trouble} title="Failed to list backups." />;
   const { count, backups, next } = document;
   return (
     <>

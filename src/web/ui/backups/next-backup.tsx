@@ -26,7 +26,7 @@ export function NextBackup() {
   useEffect(() => {
     if (wasAsked) changes.value++;
   }, [backups?.last?.at]);
-  if (document?.isAgent && !backups) return <p class="soft">This agent stands by, and makes no backups now.</p>;
+  if (document?.isAgent && !backups) return <p class="soft">This agent is on standby and is not running backups.</p>;
   if (!backups) return null;
   const begin = async (): Promise<void> => {
     await ask("backups", { method: "POST", body: {} });
@@ -49,9 +49,9 @@ export function NextBackup() {
         )}
         <span>
           {backups.isRunning && "A backup is running … "}
-          {!backups.isRunning && isPaused && "Backups wait for the cluster. "}
+          {!backups.isRunning && isPaused && "Backups are paused, waiting for the cluster. "}
           {!backups.isRunning && last?.ok === false && (
-            <>The last try failed. {!isOnList && <a href={linkTo(["backups"])}>See why.</a>} </>
+            <>The last backup failed. {!isOnList && <a href={linkTo(["backups"])}>View details.</a>} </>
           )}
           {!backups.isRunning && wasAsked && last?.ok && (
             <>
@@ -67,8 +67,8 @@ export function NextBackup() {
       </p>
       {isOnList && !document.mayBackUp && (
         <p class="soft">
-          This page is read-only. For a backup at once, run <code>relight backup</code>, or put{" "}
-          <code>allow: [backup]</code> below <code>page</code> in the agent's file.
+          The web UI is read-only. To back up now, run <code>relight backup</code>, or add <code>allow: [backup]</code>{" "}
+          under <code>web</code> in the configuration file.
         </p>
       )}
       <TroubleNote trouble={trouble} />

@@ -47,16 +47,16 @@ export function RestorePage({ streams, mayRestore }: Props) {
   return (
     <div class="several">
       <div class="headline">
-        <h1 id="title">Restore several streams</h1>
+        <h1 id="title">Restore multiple streams</h1>
         <p>
           {at === null ? (
-            "From their newest backups."
+            "From the latest backups."
           ) : (
             <>
-              As they were at <Time at={at} isFull />.
+              Point in time: <Time at={at} isFull />.
             </>
           )}{" "}
-          <a href={linkTo(["backups"])}>Pick another backup</a>
+          <a href={linkTo(["backups"])}>Select another backup</a>
         </p>
       </div>
       {job && <JobProgress id={job} />}
@@ -94,10 +94,10 @@ export function RestorePage({ streams, mayRestore }: Props) {
               onInput={({ currentTarget }) => setText(currentTarget.value)}
             />
             <button type="button" onClick={() => choose([...chosen, ...found.map(({ stream }) => stream)])}>
-              Choose all {found.length}
+              Select all {found.length}
             </button>
             <button type="button" disabled={chosen.length === 0} onClick={() => choose([])}>
-              Choose none
+              Clear selection
             </button>
           </p>
           <fieldset class="names" aria-label="Streams">
@@ -114,18 +114,18 @@ export function RestorePage({ streams, mayRestore }: Props) {
                 {stream} <small>{note}</small>
               </label>
             ))}
-            {found.length > mostShown && <p class="soft">Type a name to find the other {found.length - mostShown}.</p>}
+            {found.length > mostShown && <p class="soft">{found.length - mostShown} more not shown. Search by name.</p>}
           </fieldset>
-          <fieldset aria-label="Where to">
+          <fieldset aria-label="Restore mode">
             <label>
               <input type="radio" name="way" checked={!replace} onChange={() => setReplace(false)} />
-              into the streams that are there, which keep their messages
+              Merge into the existing streams (keeps current messages)
             </label>
             <label>
               <input type="radio" name="way" checked={replace} onChange={() => setReplace(true)} />
-              in place of the streams that are there, whose newer messages leave them
+              Replace the existing streams (deletes newer messages)
             </label>
-            <p class="soft">Either way, a stream that is missing is created.</p>
+            <p class="soft">Missing streams are created in both modes.</p>
           </fieldset>
           <button type="submit" disabled={chosen.length === 0}>
             {isRunning

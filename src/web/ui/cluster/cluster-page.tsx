@@ -38,13 +38,13 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   const shown: (ClusterPicture & Partial<ClusterDocument>) | undefined = document ?? last ?? picture;
   const again = (
     <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
-      Look again
+      Refresh
     </button>
   );
   if (!shown) {
     return (
       <>
-        <Pending trouble={trouble} title="The cluster cannot be examined." text="Looking at the cluster …" />
+        <Pending trouble={trouble} title="Failed to check the cluster." text="Checking the cluster …" />
         {trouble && <p class="headline">{again}</p>}
       </>
     );
@@ -68,12 +68,12 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
             ? "The server is healthy."
             : isWhole
               ? `All ${servers.length} servers are healthy.`
-              : `${ill} of ${servers.length} servers ${ill === 1 ? "is" : "are"} in trouble.`}
+              : `${ill} of ${servers.length} servers ${ill === 1 ? "is" : "are"} unhealthy.`}
           {isWhole && worst && " Some findings need your attention."}
         </h1>
         {again}
         <p role="status" class="soft">
-          {isLoading && (last ? `Looking again. ${duration}` : "")}
+          {isLoading && (last ? `Refreshing. ${duration}` : "")}
         </p>
       </div>
       {job && <JobProgress id={job} />}
@@ -84,7 +84,7 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
         {document && !isLoading ? (
           <RecoveryPlan cluster={document} mayRecover={mayRecover} isRunning={state === "running"} />
         ) : (
-          <p class="soft">{trouble ? summary : `Making the plan, from two looks at the cluster. ${duration}`}</p>
+          <p class="soft">{trouble ? summary : `Checking the cluster and creating a plan. ${duration}`}</p>
         )}
         {servers
           .filter(({ name, state }) => state !== "safe" || gone.includes(name))
@@ -96,7 +96,7 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
                   checked={gone.includes(name)}
                   onChange={({ currentTarget }) => setGone(name, currentTarget.checked)}
                 />
-                plan as if {name} will not come back
+                Treat {name} as permanently lost
               </label>
             </p>
           ))}
@@ -136,16 +136,16 @@ function RecoveryPlan({ cluster: { summary, advice, steps, command, plan, confir
       {plan !== null && <Steps steps={steps} />}
       {plan === null && steps.length > 0 && (
         <details>
-          <summary>The plan in detail</summary>
+          <summary>Plan details</summary>
           <Steps steps={steps} />
         </details>
       )}
       {plan !== null && (
         <>
-          {!mayRecover && <NotAllowed action="A recovery" change="recover" />}
+          {!mayRecover && <NotAllowed action="Cluster recovery" change="recover" />}
           {mayRecover && !isRunning && (
             <Confirmation key={plan} words={confirm} action="Recover the cluster" onConfirm={begin}>
-              <p>Some steps cannot be undone. Servers that are given up must not come back with their old disks.</p>
+              <p>Some steps cannot be undone. Do not restart removed servers with their old disks.</p>
             </Confirmation>
           )}
           <p>On the command line:</p>

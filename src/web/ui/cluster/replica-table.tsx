@@ -32,7 +32,7 @@ export function ReplicaTable({
           <tr>
             <th scope="col">Stream</th>
             {names.map((name) => {
-              const { state = "wrong", text = "gone" } = servers.find((one) => one.name === name) ?? {};
+              const { state = "wrong", text = "missing" } = servers.find((one) => one.name === name) ?? {};
               return (
                 <th key={name} scope="col" title={text}>
                   <Mark state={state} />
@@ -69,7 +69,7 @@ export function ReplicaTable({
           {table(rest, "More replicas")}
           {moreStreams > 0 && (
             <p class="soft">
-              <code>relight cluster status --all</code> lists all of them.
+              <code>relight cluster status --all</code> lists all streams.
             </p>
           )}
         </details>

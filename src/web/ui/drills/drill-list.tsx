@@ -8,13 +8,15 @@ import { useDocument } from "../use-document.ts";
 
 export function DrillList() {
   const { document, trouble } = useDocument<DrillsDocument>("drills");
-  if (!document) return <Pending trouble={trouble} title="The drills cannot be listed." />;
+  if (!document) return <Pending trouble={trouble} title="Failed to list drills." />;
   const { drills } = document;
   return (
     <>
       <div class="headline">
         <h1 id="title">Drills</h1>
-        <p class="lead">A drill restores streams into an empty server, and compares every message and consumer.</p>
+        <p class="lead">
+          A drill restores streams to a temporary server and compares every message and consumer with the backup.
+        </p>
       </div>
       {drills.length === 0 ? (
         <>
@@ -34,7 +36,7 @@ export function DrillList() {
                 Messages
               </th>
               <th scope="col" class="number">
-                Took
+                Duration
               </th>
             </tr>
           </thead>
@@ -48,7 +50,7 @@ export function DrillList() {
                 </th>
                 <td>
                   <Mark state={passed ? "safe" : "wrong"} />
-                  {passed ? (partial ? "part restored, the rest verified" : "all came back") : "not all came back"}
+                  {passed ? (partial ? "passed (partial restore)" : "passed") : "failed"}
                 </td>
                 <td class="number streams">{groupDigits(streams)}</td>
                 <td class="number messages">{groupDigits(messages)}</td>

@@ -13,19 +13,19 @@ interface Props {
 /** One drill, also for paper. */
 export function DrillReport({ id, repository }: Props) {
   const { document: drill, trouble } = useDocument<DrillDocument>(`drills/${encodeURIComponent(id)}`, 0);
-  if (!drill) return <Pending trouble={trouble} title="This report cannot be shown." />;
+  if (!drill) return <Pending trouble={trouble} title="Failed to load the drill report." />;
   const { at, passed, streams, messages, totalMs, serverVersion, site, phases, results, signature, partial } = drill;
   return (
     <article class="report">
       <div class="headline">
         <p class="soft">
-          Restore drill of <Time at={at} isFull /> {zoneName()}, from {repository}
+          Restore drill at <Time at={at} isFull /> {zoneName()}, from {repository}
         </p>
         <h1 id="title">
           <Mark state={passed ? "safe" : "wrong"} />
           {passed
-            ? `${partial ? "The restored messages" : "Everything"} came back: ${groupDigits(messages)} messages of ${groupDigits(streams)} ${streams === 1 ? "stream" : "streams"}.`
-            : "Not everything came back."}
+            ? `Drill passed: restored ${countText(messages, "message")} in ${countText(streams, "stream")}.`
+            : "Drill failed."}
         </h1>
         {partial && <p>{sentence(partial)}</p>}
         {site && site.accounts > 0 && (
@@ -38,7 +38,7 @@ export function DrillReport({ id, repository }: Props) {
         ))}
         {site?.unproven.map((text) => (
           <p key={text} class="soft">
-            It does not prove {text}.
+            This drill did not verify {text}.
           </p>
         ))}
         <button type="button" onClick={() => window.print()}>
@@ -57,7 +57,7 @@ export function DrillReport({ id, repository }: Props) {
           </div>
         ))}
         <div>
-          <dt>All together</dt>
+          <dt>Total</dt>
           <dd>{formatSeconds(totalMs / 1_000)}</dd>
         </div>
       </dl>
@@ -85,7 +85,7 @@ export function DrillReport({ id, repository }: Props) {
         </tbody>
       </table>
       <p class="soft signature">
-        Whoever has the repository's key can check this report: <code>relight drill verify-report {signature}</code>
+        Anyone with a repository key can verify this report: <code>relight drill verify-report {signature}</code>
       </p>
     </article>
   );

@@ -31,7 +31,7 @@ export function ShardTable({ shards }: { readonly shards: readonly ShardRow[] })
               </th>
               <td>
                 {isRunning && host}
-                {!isRunning && seenAt === null && "has never run"}
+                {!isRunning && seenAt === null && "never started"}
                 {!isRunning && seenAt !== null && (
                   <>
                     last seen <Time at={seenAt} /> {host && `on ${host}`}

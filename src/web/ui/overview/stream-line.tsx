@@ -37,7 +37,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
       </td>
       <td class="proven">
         {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
-        {row.isPartlyDrilled && <small class="soft"> in part</small>}
+        {row.isPartlyDrilled && <small class="soft"> partially</small>}
       </td>
       <td class="messages number">{groupDigits(messages)}</td>
       <td class="size number">{bytes !== null && formatBytes(bytes)}</td>

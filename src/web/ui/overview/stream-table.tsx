@@ -11,13 +11,13 @@ import { StreamLine } from "./stream-line.tsx";
 const columns: readonly { readonly name: string; readonly order?: Order; readonly kind: string }[] = [
   { name: "Stream", order: "name", kind: "stream" },
   { name: "Last backup", order: "until", kind: "until" },
-  { name: "Would be lost", order: "loss", kind: "loss number" },
-  { name: "Restore takes", order: "restore", kind: "restore number" },
-  { name: "Last proven", order: "proven", kind: "proven" },
+  { name: "Data at risk", order: "loss", kind: "loss number" },
+  { name: "Restore time", order: "restore", kind: "restore number" },
+  { name: "Last tested", order: "proven", kind: "proven" },
   { name: "Messages", order: "messages", kind: "messages number" },
   { name: "Size", order: "size", kind: "size number" },
   { name: "Growth", kind: "trend" },
-  { name: "Unexpected", order: "state", kind: "unexpected" },
+  { name: "Problem", order: "state", kind: "unexpected" },
 ];
 
 export function StreamTable({ streams }: { readonly streams: readonly StreamRow[] }) {
@@ -57,7 +57,7 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
           </select>
         )}
         <States streams={streams} chosen={choice.state} />
-        {streams.length > 1 && <a href={linkTo(["restore"])}>Restore several</a>}
+        {streams.length > 1 && <a href={linkTo(["restore"])}>Restore multiple</a>}
         <p role="status" class="soft">
           {rows.length < streams.length && `${groupDigits(rows.length)} of ${groupDigits(streams.length)} streams`}
         </p>
@@ -97,12 +97,12 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
         </tbody>
       </table>
       <p class="soft legend">
-        “Would be lost” is the time since the last backup: its messages would be gone if the servers were lost now. The
-        limit is the most that the agent's configuration allows.
+        “Data at risk” is the time since the last backup. Messages from that period would be lost in a disaster. The
+        limits are the configured RPO and RTO.
         <span class="of-wide-table">
           {" "}
-          “Last proven” is the last drill that brought the stream back. “Growth” is its number of messages over the last
-          week, or since the first backup.
+          “Last tested” is the last successful restore drill. “Growth” is the message count over the last week, or since
+          the first backup.
         </span>
       </p>
     </section>

@@ -11,7 +11,7 @@ export function Command({ text }: { readonly text: string }) {
     } catch {
       // Browsers give the clipboard only to pages with TLS, or of this machine.
       if (code.current) getSelection()?.selectAllChildren(code.current);
-      say("The command is selected. Copy it now.");
+      say("Clipboard unavailable. Copy the selected command manually.");
     }
   };
   return (

@@ -23,24 +23,28 @@ export function LossActions({ problem }: { readonly problem: Problem }) {
   return (
     <>
       <p>
-        Undo brings the messages back, and keeps what has come since. You see its plan first.
-        {isTail && " The stream is paused meanwhile, so choose a quiet hour."}
+        Undo restores the missing messages and keeps newer ones. You can review the plan first.
+        {isTail && " The stream is paused during the undo, so run it off-peak."}
       </p>
       <p class="actions">
         <button type="button" class="main" onClick={() => location.assign(link)}>
-          Undo<span class={incident ? undefined : "unseen"}> the loss of {what}</span>
+          Undo<span class={incident ? undefined : "unseen"}> data loss in {what}</span>
         </button>
         {release && (
           <button type="button" aria-expanded={isIntended} onClick={() => setIntended(!isIntended)}>
-            {isTail ? "Nobody needs the history" : "This was intended"}
+            {isTail ? "Discard older messages" : "Accept the loss"}
           </button>
         )}
       </p>
       {isIntended && release && <Release order={{ ...about, incident: incident?.id, confirm: what }} />}
       <details open={isIntended}>
-        <summary>On the command line{release && !isTail && ", or if it was intended"}</summary>
+        <summary>On the command line</summary>
         {undo && <Command text={undo} />}
-        {release && <p>If {isTail ? "nobody needs the history" : "the change was intended"}, this ends the alarm:</p>}
+        {release && (
+          <p>
+            If {isTail ? "you do not need the older messages" : "the change was intentional"}, clear the alarm with:
+          </p>
+        )}
         {release && <Command text={release} />}
       </details>
     </>
@@ -58,8 +62,8 @@ function Release({ order }: { readonly order: ReleaseOrder }) {
   return (
     <Confirmation words={[order.confirm]} action="Release" onConfirm={begin}>
       <p>
-        This ends the alarm, and retention may then delete the last backups from before the loss. The repository records
-        that {session.user} said so.
+        This clears the alarm and allows retention to delete the last backups from before the loss. The action is
+        recorded in the repository under the user name {session.user}.
       </p>
     </Confirmation>
   );

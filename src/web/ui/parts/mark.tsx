@@ -10,7 +10,7 @@ const shapes: Readonly<Record<PageState, string>> = {
   wrong: "M8 .5 15.5 8 8 15.5.5 8z",
 };
 
-export const stateNames: Readonly<Record<PageState, string>> = { safe: "Safe", late: "Due", wrong: "Wrong" };
+export const stateNames: Readonly<Record<PageState, string>> = { safe: "OK", late: "Warning", wrong: "Critical" };
 
 /** A state as colour, shape and, for those who do not see them, word. */
 export function Mark({ state }: { readonly state: PageState }) {
@@ -55,7 +55,7 @@ export function Pending({
     <div class="headline" role="alert">
       <h1 id="title">
         <Mark state="wrong" />
-        {trouble.code === undefined ? "Relight does not answer." : title}
+        {trouble.code === undefined ? "Relight is not responding." : title}
       </h1>
       <div class="problem">
         <p class="cause">

@@ -2,8 +2,8 @@
 export function NotAllowed({ action, change }: { readonly action: string; readonly change: string }) {
   return (
     <p class="soft">
-      {action} is not allowed on this page. To allow it, put <code>allow: [{change}]</code> below <code>page</code> in
-      the agent's file.
+      {action} is disabled in the web UI. To enable it, add <code>allow: [{change}]</code> under <code>web</code> in the
+      configuration file.
     </p>
   );
 }

@@ -72,7 +72,7 @@ function More({ details }: { readonly details: readonly string[] }) {
   return (
     <details>
       <summary>
-        {details.length === 1 ? "1 more alarm belongs" : `${details.length} more alarms belong`} to this
+        {details.length} related {details.length === 1 ? "alarm" : "alarms"}
       </summary>
       {details.map((text) => (
         <p key={text}>

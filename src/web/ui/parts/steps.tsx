@@ -43,7 +43,7 @@ function ManySteps({ steps }: { readonly steps: readonly ClusterStep[] }) {
       <Steps steps={[...those("failed"), ...those("blocked"), ...those("running")].slice(0, mostSteps)} />
       <details>
         <summary>
-          {those("done").length} of {steps.length} are done
+          {those("done").length} of {steps.length} completed
         </summary>
         <Steps steps={steps} />
       </details>
@@ -58,7 +58,7 @@ function Summary({ parts }: { readonly parts: NonNullable<JobDocument["summary"]
       {parts.map(({ title, items }) => (
         <div key={title}>
           <dt>{title}</dt>
-          {items.length === 0 && <dd class="soft">Nothing.</dd>}
+          {items.length === 0 && <dd class="soft">None.</dd>}
           {items.map(({ text, command }) => (
             <dd key={text}>
               {inOwnZone(text)}

@@ -13,14 +13,14 @@ interface Props {
 
 /** A span against what was promised: "4 min", "limit 15 min". */
 export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
-  if (ms === null) return <span class="soft">not known</span>;
+  if (ms === null) return <span class="soft">unknown</span>;
   const isMissed = atMostMs !== null && ms > atMostMs;
   return (
     <>
-      {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "nothing" : tableSpan(ms)}
+      {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "none" : tableSpan(ms)}
       {isEstimate && <small class="soft"> estimated</small>}
       {atMostMs !== null && ms > 0 && <small class="limit"> limit {tableSpan(atMostMs)}</small>}
-      {tailMs !== undefined && <small class="tail"> tail about {tableSpan(tailMs)}</small>}
+      {tailMs !== undefined && <small class="tail"> tail only: about {tableSpan(tailMs)}</small>}
     </>
   );
 }

@@ -27,13 +27,15 @@ export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
       {lost.slice(0, isWhole ? undefined : shownAtFirst).map(({ name, text }) => (
         <p key={name} class="note late">
           {inOwnZone(text)}.{" "}
-          <button type="button" aria-label={`Put ${name} back`} onClick={() => plan(name, false)}>
-            Put it back
+          <button type="button" aria-label={`Reset ${name}`} onClick={() => plan(name, false)}>
+            Reset consumer
           </button>
         </p>
       ))}
       <p class="soft">
-        {consumers.length === 0 ? "The last backup has no consumers." : "The last backup has these consumers."}
+        {consumers.length === 0
+          ? "The latest backup contains no consumers."
+          : "Consumer state as of the latest backup."}
       </p>
       {consumers.length > 0 && (
         <table class="consumers">
@@ -41,13 +43,13 @@ export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
             <tr>
               <th scope="col">Consumer</th>
               <th scope="col" class="number">
-                Acked up to
+                Ack floor
               </th>
               <th scope="col" class="number optional">
-                Awaiting an ack
+                Ack pending
               </th>
               <th scope="col" class="number">
-                Not delivered
+                Unprocessed
               </th>
             </tr>
           </thead>
@@ -59,10 +61,10 @@ export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
                   {hasMoment && (
                     <button
                       type="button"
-                      aria-label={`Put ${name} back to the chosen moment`}
+                      aria-label={`Reset ${name} to the selected point in time`}
                       onClick={() => plan(name, true)}
                     >
-                      Back to that moment
+                      Reset to this time
                     </button>
                   )}
                 </th>

@@ -18,7 +18,7 @@ export function EventList({ events, onPick }: Props) {
   const newestFirst = events.toReversed();
   return (
     <>
-      <ul class="events" aria-label="What happened">
+      <ul class="events" aria-label="Events">
         {newestFirst.slice(0, isWhole ? undefined : shownAtFirst).map(({ at, kind, text, before }) => (
           <li key={`${at} ${kind} ${text}`}>
             <Mark state={eventKinds[kind].state} />
@@ -29,7 +29,7 @@ export function EventList({ events, onPick }: Props) {
             </span>
             {before && (
               <button type="button" onClick={() => onPick(before)}>
-                Look at the time before
+                View previous state
               </button>
             )}
           </li>

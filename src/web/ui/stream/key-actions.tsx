@@ -38,7 +38,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
         Download
       </a>
       <button type="button" disabled={isRunning} onClick={() => goBack(moment ?? newest)}>
-        Go back to this value
+        Revert to this value
       </button>
     </>
   );
@@ -52,7 +52,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
             disabled={isRunning}
             onClick={() => run(async () => setHistory(await ask<ValuesDocument>(`${path}/values?${query(null)}`)))}
           >
-            Show all its values
+            Show history
           </button>
         )}
       </p>

@@ -58,7 +58,7 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
       <TroubleNote trouble={trouble} />
       {warnings.map((warning) => (
         <p key={warning} class="note late">
-          Not exact: {warning}.
+          Approximate result: {warning}.
         </p>
       ))}
       <ul class="contents" aria-busy={isRunning}>
@@ -71,11 +71,11 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
         ))}
       </ul>
       <p role="status" class="soft">
-        {isRunning ? "Loading …" : messages.length === 0 && !trouble && "Nothing was found."}
+        {isRunning ? "Loading …" : messages.length === 0 && !trouble && "No results."}
       </p>
       {next !== null && (
         <button type="button" disabled={isRunning} onClick={() => load(next)}>
-          Show older ones
+          Show older
         </button>
       )}
     </section>

@@ -24,7 +24,7 @@ export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
   return (
     <div class="moment">
       <label>
-        <span>Moment</span>
+        <span>Point in time</span>
         <input
           type="text"
           value={draft ?? clockText(new Date(at))}
@@ -41,11 +41,11 @@ export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
         Later backup<span aria-hidden="true"> →</span>
       </button>
       <button type="button" disabled={isNewest} onClick={() => onPick(null)}>
-        Newest
+        Latest
       </button>
       <p id="moment-understood">
         {draft !== null && !typed
-          ? `Type a time such as ${momentExamples}.`
+          ? `Enter a time such as ${momentExamples}.`
           : `${momentText(typed?.time ?? new Date(at))}. ${typed?.doubt ?? ""}`}
       </p>
     </div>

@@ -11,9 +11,9 @@ export const backupAfter = (backups: readonly BackupPoint[], time: string): stri
 export const eventKinds = {
   purge: { name: "Purged", state: "late" },
   deleted: { name: "Messages deleted", state: "late" },
-  "created-anew": { name: "Created anew", state: "wrong" },
-  "went-back": { name: "Went back", state: "wrong" },
-  vanished: { name: "Vanished", state: "wrong" },
+  "created-anew": { name: "Recreated", state: "wrong" },
+  "went-back": { name: "Rolled back", state: "wrong" },
+  vanished: { name: "Disappeared", state: "wrong" },
   differed: { name: "Backups repaired", state: "wrong" },
   failed: { name: "Not backed up", state: "wrong" },
   alarm: { name: "Alarm", state: "wrong" },

@@ -53,18 +53,18 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, kind, at, is
         }}
       >
         <p>
-          {stream} as it was at <Time at={plan?.at ?? at} isFull />
+          {stream} as of <Time at={plan?.at ?? at} isFull />
         </p>
         <fieldset>
-          <legend class="unseen">Where to</legend>
+          <legend class="unseen">Restore mode</legend>
           <label>
             <input type="radio" name="as" checked={isRenamed} onChange={() => setWay("renamed")} />
-            under another name
+            Restore under a new name
           </label>
           {isRenamed && (
             <input
               type="text"
-              aria-label="Other name"
+              aria-label="New name"
               autocomplete="off"
               spellcheck={false}
               required
@@ -78,20 +78,20 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, kind, at, is
           {!isGone && kind !== "stream" && (
             <label>
               <input type="radio" name="as" checked={way === "back"} onChange={() => setWay("back")} />
-              take every {kind === "bucket" ? "key" : "object"} back to that moment, as a new revision
+              Revert all {kind === "bucket" ? "keys" : "objects"} to this point in time (writes new revisions)
             </label>
           )}
           {!isGone && (
             <label>
               <input type="radio" name="as" checked={way === "merge"} onChange={() => setWay("merge")} />
               {kind === "stream"
-                ? "into the stream that is there, which keeps its messages"
-                : `bring back only the missing ${kind === "bucket" ? "keys" : "objects"}`}
+                ? "Merge into the existing stream (keeps current messages)"
+                : `Restore only the missing ${kind === "bucket" ? "keys" : "objects"}`}
             </label>
           )}
           <label>
             <input type="radio" name="as" checked={way === "own"} onChange={() => setWay("own")} />
-            {isGone ? "under its own name" : "in place of the stream that is there, whose newer messages leave it"}
+            {isGone ? "Restore under the original name" : "Replace the existing stream (deletes newer messages)"}
           </label>
         </fieldset>
         <button type="submit" disabled={isRunning}>

@@ -38,7 +38,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
   return (
     <div class="plan">
       <h3 ref={title} tabIndex={-1}>
-        {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "What will happen"}
+        {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "Planned changes"}
       </h3>
       {plan.target?.map((line) => (
         <p key={line}>{line}</p>
@@ -64,7 +64,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
       {onAppend && plan.appends !== undefined && (
         <p>
           <button type="button" onClick={() => onAppend(!plan.appends)}>
-            {plan.appends ? "Keep the old sequences instead" : "Append instead, and delete nothing"}
+            {plan.appends ? "Keep the original sequence numbers instead" : "Append instead (deletes nothing)"}
           </button>
         </p>
       )}
@@ -72,7 +72,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
         <>
           {canBegin && <Confirmation words={[confirm]} action={action} onConfirm={begin} />}
           {!mayRestore && <NotAllowed action={action} change="restore" />}
-          <p>{canBegin ? "Or on the command line:" : `${action} it on the command line:`}</p>
+          <p>{canBegin ? "Or on the command line:" : `${action} from the command line:`}</p>
           <Command text={command} />
         </>
       )}

@@ -27,7 +27,7 @@ interface Props {
 export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
   const { document, trouble } = useDocument<StreamDocument>(path);
-  if (!document) return <Pending trouble={trouble} title="This stream cannot be shown." />;
+  if (!document) return <Pending trouble={trouble} title="Failed to load the stream." />;
   const { row, kind, backups, events, consumers, lostConsumers, momentsSince } = document;
   const { query } = place.value;
   // Without a chosen moment, the page follows the newest backup.
@@ -112,30 +112,30 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
         </dd>
       </div>
       <div>
-        <dt>Would be lost</dt>
+        <dt>Data at risk</dt>
         <dd>
           <AtRisk row={row} />
         </dd>
       </div>
       {momentsSince && (
         <div>
-          <dt>Followed moments since</dt>
+          <dt>Continuous backup since</dt>
           <dd>
             <Time at={momentsSince} />
           </dd>
         </div>
       )}
       <div>
-        <dt>Restore takes</dt>
+        <dt>Restore time</dt>
         <dd>
           <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} tailMs={row.tailMs} />
         </dd>
       </div>
       <div>
-        <dt>Last proven</dt>
+        <dt>Last tested</dt>
         <dd>
           {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
-          {row.isPartlyDrilled && <small class="soft"> in part</small>}
+          {row.isPartlyDrilled && <small class="soft"> partially</small>}
         </dd>
       </div>
       <div>

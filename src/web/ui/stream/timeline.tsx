@@ -45,7 +45,7 @@ export function Timeline({ row, backups, events, at, onPick }: Props) {
           <i class="curve" /> messages in the stream
         </li>
         <li>
-          <i class="chosen" /> chosen moment
+          <i class="chosen" /> selected point in time
         </li>
         <li>
           <i class="safe" /> drill or restore
@@ -60,7 +60,7 @@ export function Timeline({ row, backups, events, at, onPick }: Props) {
       <figcaption class="soft" aria-hidden="true">
         {hovered
           ? `${fullTimeText(hovered.at)}: ${groupDigits(hovered.messages)} messages`
-          : "Click to look at a moment. Drag to zoom in, and double-click to zoom out."}
+          : "Click to select a point in time. Drag to zoom in, and double-click to zoom out."}
         {event && ` · ${eventKinds[event.kind].name}: ${inOwnZone(event.text)}`}
       </figcaption>
     </figure>

@@ -24,7 +24,7 @@ export function UndoPanel({ account, stream, consumer, to, mayRestore }: Props) 
   return (
     <section class="undo" aria-labelledby="undo">
       <header>
-        <h2 id="undo">{consumer === undefined ? "Undo the last loss" : `Put consumer ${consumer} back`}</h2>
+        <h2 id="undo">{consumer === undefined ? "Undo the latest data loss" : `Reset consumer ${consumer}`}</h2>
         <button type="button" onClick={() => choose({ undo: null, consumer: null })}>
           Cancel
         </button>
