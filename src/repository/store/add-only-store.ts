@@ -10,7 +10,7 @@ export const addOnlyStore = (store: Store): Store =>
   changedStore(store, {
     delete: async (name) => {
       if (isBackupData(name))
-        throw new RelightError("INTERNAL", `${name} may be deleted only by retention or a person`);
+        throw new RelightError("INTERNAL", `${name} can only be deleted by retention or by an operator`);
       await store.delete(name);
     },
   });

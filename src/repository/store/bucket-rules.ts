@@ -33,15 +33,15 @@ export function ruleTo(bucket: BucketRules, action: BucketRule["action"], names 
   return bucket.rules.find((rule) => rule.action === action && names.some((name) => reaches(rule, name)));
 }
 
-export const ruleText = ({ id }: BucketRule): string => (id ? `the lifecycle rule "${id}"` : "a lifecycle rule");
+export const ruleText = ({ id }: BucketRule): string => (id ? `lifecycle rule "${id}"` : "a lifecycle rule");
 
 export const expiryText = (rule: BucketRule): string =>
-  `${ruleText(rule)} deletes objects by their age, which destroys the repository`;
+  `${ruleText(rule)} expires objects by age, which will destroy the repository`;
 
 export const expiryAdvice =
-  "Even the newest backup needs the key and the data of the first day. Limit the rule to noncurrent versions or to another prefix, or remove it.";
+  "Remove the lifecycle rule, or limit it to noncurrent versions or another prefix. Even the latest backup depends on the oldest keys and data.";
 
 /** Adds the advice to a result of `expiryText`. */
 export const expiryWarning = (text: string): string => `${text}. ${expiryAdvice}`;
 
-export const hiddenAdvice = "Make sure that no rule deletes current objects by their age.";
+export const hiddenAdvice = "Make sure that no lifecycle rule expires current object versions.";

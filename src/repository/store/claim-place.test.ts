@@ -46,11 +46,11 @@ describe("making a repository", () => {
   it("says what to delete after a kill between the keys and the configuration, and only then", async () => {
     const store = new MemoryStore();
     await store.put("keys/41d336f5573e", new Uint8Array(1));
-    await assert.rejects(Repository.refuseUsed(store), { hint: /Choose an empty place/ });
+    await assert.rejects(Repository.refuseUsed(store), { hint: /Choose an empty location/ });
     await store.put("init-b561166546b30684", new Uint8Array(1));
     await assert.rejects(Repository.refuseUsed(store), { hint: /delete \S+init-b561166546b30684 and \S+keys\// });
     await store.put("packs/0", new Uint8Array(1));
-    await assert.rejects(Repository.refuseUsed(store), { hint: /Choose an empty place/ });
+    await assert.rejects(Repository.refuseUsed(store), { hint: /Choose an empty location/ });
   });
 
   it("RP-77: accepts what consoles and volumes put there by themselves, and nothing else", async () => {

@@ -70,11 +70,13 @@ async function claimsIn(store: Store): Promise<readonly StoredObject[]> {
   const { name } = used[0];
   throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`, {
     context: { name },
-    ...(!used.some((one) => one.name === "config") && { hint: `It holds ${name}. Choose an empty place.` }),
+    ...(!used.some((one) => one.name === "config") && {
+      hint: `Choose an empty location. This location already contains ${name}.`,
+    }),
   });
 }
 
 const beingMade = ({ address }: Store, claim: string, hasKeys = false): RelightError =>
-  new RelightError("REPOSITORY_EXISTS", `somebody else is making a repository at ${address}`, {
-    hint: `Wait until that command ends. If it was killed, delete ${address}/${claim}${hasKeys ? ` and ${address}/keys/,` : ""} and run this one again.`,
+  new RelightError("REPOSITORY_EXISTS", `another process is creating a repository at ${address}`, {
+    hint: `Wait for the other process to finish. If it was killed, delete ${address}/${claim}${hasKeys ? ` and ${address}/keys/` : ""}, then retry.`,
   });

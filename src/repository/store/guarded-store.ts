@@ -47,7 +47,7 @@ export function guardedStore(store: Store, permit: (name: string) => Promise<voi
 /** Wraps a store so that it never writes. It uses the local clock, because reading a store's clock takes a write. */
 export function readOnlyStore(store: Store): Store {
   const refuse = async (name: string): Promise<never> => {
-    throw new RelightError("STORE_DENIED", `${store.address}/${name} cannot be changed: this command only reads`);
+    throw new RelightError("STORE_DENIED", `cannot modify ${store.address}/${name}: this command is read-only`);
   };
   return { ...guardedStore(store, refuse), now: async () => currentDate() };
 }

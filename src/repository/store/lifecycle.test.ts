@@ -26,11 +26,11 @@ describe("the lifecycle of a repository's bucket", () => {
       for (const name of ["config", "keys/1", "packs/1", "snapshots/2"]) await store.put(name, Buffer.from(name));
       if (!mayRead) server.amazon.denied.add("s3:GetLifecycleConfiguration");
       server.amazon.lifecycle = harmless;
-      const hiddenBecause = mayRead ? undefined : "that takes s3:GetLifecycleConfiguration";
+      const hiddenBecause = mayRead ? undefined : "the s3:GetLifecycleConfiguration permission is required";
       assert.deepEqual(await readLifecycle(store, undefined), { hiddenBecause });
       for (const prefix of ["", "nats", "nats/keys/", "nats/packs/", "nats/snapshots/"]) {
         server.amazon.lifecycle = harmless + lifecycleRule(prefix);
-        assert.match((await readLifecycle(store, undefined))?.expiry?.text ?? "", /rule "tidy up" deletes/, prefix);
+        assert.match((await readLifecycle(store, undefined))?.expiry?.text ?? "", /rule "tidy up" expires/, prefix);
       }
     });
   }
@@ -46,6 +46,6 @@ describe("the lifecycle of a repository's bucket", () => {
     assert.deepEqual(lasts(undefined), [true, true]);
     assert.deepEqual(lasts(hidden), [true, false]);
     assert.deepEqual(lasts(open), [false, false]);
-    assert.match(judgeLifecycle(undefined).hiddenBecause ?? "", /did not answer/);
+    assert.match(judgeLifecycle(undefined).hiddenBecause ?? "", /did not respond/);
   });
 });

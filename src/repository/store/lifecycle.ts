@@ -6,7 +6,7 @@ import type { Store } from "./store.ts";
 export interface Lifecycle {
   /** Set if a rule does. */
   readonly expiry?: { readonly text: string; readonly isFromHeader?: boolean | undefined } | undefined;
-  /** Set if no such rule is known, but there may be one: "that takes s3:GetLifecycleConfiguration". */
+  /** Set if no such rule is known, but there may be one: "the storage backend did not respond". */
   readonly hiddenBecause?: string | undefined;
 }
 
@@ -17,7 +17,7 @@ export async function readLifecycle(store: Store, earlier: Lifecycle | undefined
 
 /** `bucket`: undefined if the store did not answer. A known rule stays until the way that showed it shows it gone. Pure. */
 export function judgeLifecycle(bucket: BucketRules | undefined, earlier: Lifecycle = {}): Lifecycle {
-  if (bucket === undefined) return earlier.expiry ? earlier : { hiddenBecause: "the store did not answer" };
+  if (bucket === undefined) return earlier.expiry ? earlier : { hiddenBecause: "the storage backend did not respond" };
   const rule = ruleTo(bucket, "expire");
   if (rule) return { expiry: { text: expiryText(rule), isFromHeader: rule.isFromHeader } };
   const { hiddenBecause } = bucket;
@@ -26,6 +26,6 @@ export function judgeLifecycle(bucket: BucketRules | undefined, earlier: Lifecyc
 
 /** The text and the hint of a warning about rules that cannot be seen. */
 export const hiddenRulesWords = ({ address }: Store, hiddenBecause: string): readonly [string, string] => [
-  `it is unknown whether a lifecycle rule will delete ${address}: the rules cannot be seen, because ${hiddenBecause}`,
+  `cannot check the lifecycle rules of ${address}: ${hiddenBecause}`,
   hiddenAdvice,
 ];

@@ -31,9 +31,9 @@ export function loggedStore(store: Store): Store {
         () => sizeOf(bytes),
       ),
     delete: (name) => logRequest(address, `delete ${name}`, () => store.delete(name)),
-    now: () => logRequest(address, "read the clock", () => store.now()),
+    now: () => logRequest(address, "get time", () => store.now()),
     ...(listEnds && {
-      listEnds: (...args) => logRequest(address, `list the ends of ${args[0]}`, () => listEnds.apply(store, args)),
+      listEnds: (...args) => logRequest(address, `list first and last ${args[0]}`, () => listEnds.apply(store, args)),
     }),
     ...(lookUp && { lookUp: (...args) => logRequest(address, `look up ${args[0]}`, () => lookUp.apply(store, args)) }),
   });

@@ -14,7 +14,7 @@ export const seemsRemote = (address: string): boolean =>
 export const holdsRepository = (path: string): boolean => existsSync(join(path, "config"));
 
 export const localAfterAll = (path: string): string =>
-  `${path} is a directory on this host, although its name looks like a remote place. These backups are lost with this host: \`relight copy\` takes them elsewhere`;
+  `${path} looks like a remote location but is a local directory. If this host is lost, the backups are lost too. Use \`relight copy\` to create an off-site copy`;
 
 export interface RespelledAddress {
   readonly address: string;
@@ -40,11 +40,11 @@ export function unclearAddress(typed: string, forms: string): RelightError {
   const shown = typed.replace(/:.*@/s, ":...@");
   const [, first, rest] = /^s3:([^/@]+)\/([^@]+)$/.exec(typed) ?? [];
   const advice = first
-    ? `If ${first} is a server, write s3:https://${first}/${rest}. If it is a bucket, write s3://${first}/${rest}.`
+    ? `If ${first} is a server, use s3:https://${first}/${rest}. If it is a bucket, use s3://${first}/${rest}.`
     : typed.startsWith("b2:")
-      ? "For Backblaze B2, write s3:https://<its S3 endpoint>/bucket/prefix."
-      : "For a directory on another host, mount it and give its path.";
-  return new RelightError("USAGE", `${shown}: a repository must be ${forms}`, {
-    hint: `${advice} A local directory of this name begins with ./`,
+      ? "For Backblaze B2, use s3:https://<S3 endpoint>/bucket/prefix."
+      : "To use a directory on another host, mount it and specify the local path.";
+  return new RelightError("USAGE", `invalid repository location ${shown}: expected ${forms}`, {
+    hint: `${advice} For a local directory with this name, prefix the path with ./`,
   });
 }

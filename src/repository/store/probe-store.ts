@@ -19,7 +19,10 @@ export async function probeStore(store: Store): Promise<StoreAbilities> {
   try {
     await putBrief(store, name, bytes);
     if (!Buffer.from(await store.get(name)).equals(bytes)) {
-      throw new RelightError("STORE_FAILED", `${store.address} returned different data than was written`);
+      throw new RelightError(
+        "STORE_FAILED",
+        `read-back test failed: ${store.address} returned different data than was written`,
+      );
     }
     overwrites = (await putBrief(store, name, randomBytes(64)).then(() => true, ignoring("OBJECT_EXISTS"))) ?? false;
   } finally {

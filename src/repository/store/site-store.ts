@@ -87,6 +87,10 @@ export function siteStore(store: Store, { number, aside, setAside = [], restored
 }
 
 const datedIntoSetAside = (name: string): RelightError =>
-  new RelightError("STORE_FAILED", `${name} is dated in a time whose snapshots are set aside`, {
-    hint: "If it is from servers that the site has left, copy it into another repository. Otherwise check the store's clock.",
-  });
+  new RelightError(
+    "STORE_FAILED",
+    `cannot write ${name}: snapshots from this time range were set aside by a site move`,
+    {
+      hint: "If the snapshot is from the site's previous servers, copy it to another repository. Otherwise, check the storage server's clock.",
+    },
+  );

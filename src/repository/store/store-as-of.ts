@@ -12,8 +12,8 @@ import { folderOf, originalOf } from "./versions.ts";
 export function storeAsOf(store: Store, time: Date): Store {
   const { address, flags, history, archive } = store;
   const keepsNone = (): RelightError =>
-    new RelightError("USAGE", `${address} keeps no versions, so it cannot be opened as it was`, {
-      hint: `${Flag.asOf} needs a storage bucket with versioning. For an earlier state of a stream, name a snapshot or a time.`,
+    new RelightError("USAGE", `cannot open an earlier version of ${address}: object versioning is not enabled`, {
+      hint: `Use ${Flag.asOf} only with a versioned bucket. To read an earlier state of a stream, specify a snapshot or a point in time.`,
     });
   /** The past does not change, so each folder is listed once. */
   const folders = new Map<string, Promise<ReadonlyMap<string, ObjectVersion>>>();
@@ -37,9 +37,9 @@ export function storeAsOf(store: Store, time: Date): Store {
   const refuse = async (): Promise<never> => {
     throw new RelightError(
       "STORE_DENIED",
-      `${address} is opened as it was at ${time.toISOString()}, and is read-only`,
+      `${address} is read-only because it was opened as of ${time.toISOString()}`,
       {
-        hint: `Leave out ${Flag.asOf}. To go on with the repository as it was, copy it into a new one with ${Flag.asOf}.`,
+        hint: `Omit ${Flag.asOf}. To keep using this version of the repository, copy it to a new repository with ${Flag.asOf}.`,
       },
     );
   };
@@ -74,7 +74,7 @@ export async function emptiedHint(
   { history, asOf }: Pick<Store, "history" | "asOf">,
   prefix: "config" | "keys/" | "snapshots/",
 ): Promise<string | undefined> {
-  if (asOf) return `It was opened as it was at ${asOf.toISOString()}. Try another time for ${Flag.asOf}.`;
+  if (asOf) return `Try a different ${Flag.asOf} time. The repository was opened as of ${asOf.toISOString()}.`;
   // The error that gets this hint matters more than a failure here.
   const versionsOf = async (folder: string): Promise<readonly ObjectVersion[]> =>
     (await history?.list(folder, (own) => own.filter(({ name }) => lasting.test(name))).catch(ignoring())) ?? [];
@@ -87,7 +87,7 @@ export async function emptiedHint(
   if (written === 0) return undefined;
   const [when, before] = [deleted, written].map((ms) => new Date(ms).toISOString());
   return (
-    `Its objects were deleted at ${when}, but the store keeps old versions. ` +
-    `Add this ${Flag.asOf} to a restore, or look at the backups first: ${shellCommand`relight snapshots --as-of ${before}`}`
+    `Repository objects were deleted at ${when}, but the bucket still has their previous versions. ` +
+    `List the backups, then restore with the same ${Flag.asOf} value: ${shellCommand`relight snapshots --as-of ${before}`}`
   );
 }

@@ -15,10 +15,10 @@ import { openStore } from "./store-kinds.ts";
 describe("the kinds of store", () => {
   it("refuse an address that is malformed or holds credentials, and do not show those", async () => {
     for (const [address, expected] of [
-      ["ftp://host/nats", /must be a directory, s3:.*azure:.* or gs:/],
-      ["azure://", /not an address such as azure:/],
+      ["ftp://host/nats", /expected a directory, s3:.*azure:.* or gs:/],
+      ["azure://", /expected azure:/],
       ["azure://account.blob.core.windows.net/backups", /--azure-account/],
-      ["gs://bucket/a/../b", /not an address such as gs:/],
+      ["gs://bucket/a/../b", /expected gs:/],
       ["gs://user:hush@bucket", /GOOGLE_APPLICATION_CREDENTIALS/],
       ["s3://key:hush@bucket", /AWS_ACCESS_KEY_ID/],
       ["azure://backups/nats?sv=1&sig=hush", /AZURE_STORAGE_SAS_TOKEN/],

@@ -64,7 +64,7 @@ export const isStoreUrl = (address: string): boolean =>
 export function insteadOfCredentials(address: string): string | undefined {
   const owner = kinds.find(({ secret }) => secret?.test(address));
   if (owner === undefined && !hasUserInfo(address)) return undefined;
-  return (owner ?? kindOf(address))?.credentials ?? "give the store's credentials in the environment";
+  return (owner ?? kindOf(address))?.credentials ?? "set the storage credentials in environment variables";
 }
 
 /** Opens the store at an address, without a request. Throws USAGE for an address that no kind of store has. */
@@ -73,8 +73,8 @@ export async function openStore(address: string, options: StoreSettings & RetryO
   const instead = insteadOfCredentials(address);
   if (instead !== undefined) {
     const shown = redactUrl(address).replace(/[?;=].*/s, "...");
-    throw new RelightError("USAGE", `${shown}: the address of a repository cannot hold credentials`, {
-      hint: `Leave them out, and ${instead}.`,
+    throw new RelightError("USAGE", `${shown}: the repository location must not contain credentials`, {
+      hint: `Remove the credentials from the URL and ${instead}.`,
     });
   }
   if (kind === diskKind && isStoreUrl(address)) {
@@ -83,7 +83,8 @@ export async function openStore(address: string, options: StoreSettings & RetryO
     // The address of an S3 store keeps its server, because commands and hints open it again.
     return await (meant.s3Endpoint ? openAs(s3Kind, address, options) : openStore(meant.address, options));
   }
-  if (kind === undefined) throw new RelightError("USAGE", `${address}: a repository must be ${addressForms}`);
+  if (kind === undefined)
+    throw new RelightError("USAGE", `invalid repository location ${address}: expected ${addressForms}`);
   return await openAs(kind, address, options);
 }
 

@@ -139,10 +139,10 @@ export const putBrief = (store: Pick<Store, "put" | "putBrief">, name: string, b
 export const isDated = (name: string, prefix: string): boolean => /^\d{8}T\d{6}\./.test(name.slice(prefix.length));
 
 export const objectMissing = ({ address }: Pick<Store, "address">, name: string, hint?: string): RelightError =>
-  new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name }, hint });
+  new RelightError("OBJECT_MISSING", `${name} not found in ${address}`, { context: { name }, hint });
 
 export const objectExists = ({ address }: Pick<Store, "address">, name: string): RelightError =>
-  new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });
+  new RelightError("OBJECT_EXISTS", `${name} already exists in ${address}`, { context: { name } });
 
 /** `why`: in the store's own words. */
 export const deletionRefused = (
@@ -151,13 +151,17 @@ export const deletionRefused = (
   why: string,
   hint?: string,
 ): RelightError =>
-  new RelightError("DELETION_REFUSED", `${address} refuses to delete ${name}: ${why}`, { context: { name }, hint });
+  new RelightError("DELETION_REFUSED", `cannot delete ${name} from ${address}: ${why}`, { context: { name }, hint });
 
 /** `tier`: the store's own word for it. */
 export const objectArchived = ({ address }: Pick<Store, "address">, name: string, tier: string): RelightError =>
-  new RelightError("OBJECT_ARCHIVED", `${address}: ${name} is archived in ${tier}, and must be thawed first`, {
-    context: { name, tier },
-  });
+  new RelightError(
+    "OBJECT_ARCHIVED",
+    `${address}: ${name} is archived in ${tier} and must be thawed before it can be read`,
+    {
+      context: { name, tier },
+    },
+  );
 
 const systemCode = ({ cause }: RelightError): string => (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
 

@@ -33,7 +33,7 @@ export async function findAccount(
   const name = azureAccount || variables.AZURE_STORAGE_ACCOUNT;
   const { AZURE_STORAGE_SERVICE_ENDPOINT: endpoint, AZURE_STORAGE_KEY: key, AZURE_STORAGE_SAS_TOKEN: sas } = variables;
   if (!name && !endpoint) {
-    throw new RelightError("USAGE", `${address}: no Azure storage account is named`, {
+    throw new RelightError("USAGE", `${address}: no Azure storage account specified`, {
       hint: "Set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_ACCOUNT, or pass --azure-account.",
     });
   }
@@ -65,20 +65,21 @@ function checked(
 ): AzureAccount {
   const invalid = (fault: string): RelightError =>
     new RelightError("CREDENTIALS_INVALID", `${source} ${fault}`, {
-      hint: "Copy the account's name or its connection string from the Azure portal, under Access keys.",
+      hint: "Copy the storage account name or connection string from Access keys in the Azure portal.",
     });
-  if (!given.name && !given.endpoint) throw invalid("has neither an AccountName nor a BlobEndpoint");
+  if (!given.name && !given.endpoint) throw invalid("must contain AccountName or BlobEndpoint");
   if (given.name && !/^[a-z0-9]{3,24}$/.test(given.name)) {
-    throw invalid("does not name an account: a name has 3 to 24 small letters and digits");
+    throw invalid("contains an invalid account name (expected 3 to 24 lowercase letters and digits)");
   }
   const url = URL.parse(
     given.endpoint || `${protocol || "https"}://${given.name}.blob.${suffix || "core.windows.net"}`,
   );
-  if (!url || !/^https?:$/.test(url.protocol)) throw invalid("has an endpoint that is no http or https URL");
+  if (!url || !/^https?:$/.test(url.protocol))
+    throw invalid("contains an invalid endpoint (expected an http or https URL)");
   const endpoint = url.origin + url.pathname.replace(/\/+$/, "");
   // An emulator has the account in the path.
   const name = given.name || /^([^.]+)\.blob\./.exec(url.hostname)?.[1] || url.pathname.split("/")[1] || undefined;
   const [key, sas] = [given.key?.trim() || undefined, given.sas?.trim().replace(/^\?/, "") || undefined];
-  if (key && !name) throw invalid("has a key, but no account's name");
+  if (key && !name) throw invalid("contains an account key but no account name");
   return { endpoint, name, key, sas, source };
 }

@@ -7,7 +7,7 @@ const markerKey = "relightdeleted";
 const markerLockMs = 3_600_000;
 
 export const immutabilityHint =
-  "Give this identity the role Storage Blob Data Owner, or the SAS the permission to set immutability policies (i).";
+  "Assign the Storage Blob Data Owner role to this identity, or use a SAS token with the set immutability policy (i) permission.";
 
 /** Whether a blob only stands for a deletion. Readers take it for missing, also if the deletion was killed halfway. */
 export const isMarker = ({ metadata }: { readonly metadata?: Record<string, string> | undefined }): boolean =>
@@ -48,7 +48,11 @@ export async function deleteBlob(blob: BlockBlobClient, abortSignal: AbortSignal
     if (statusCode === 412) return;
     if (statusCode === 400) throw new RemoteFailure("locked", `the blob is immutable (${code})`);
     if (!/^(?:Authorization|Unauthorized)/.test(code)) throw error;
-    throw new RemoteFailure("locked", "the blob is immutable, and this user may not hide it", immutabilityHint);
+    throw new RemoteFailure(
+      "locked",
+      "the blob is immutable and the credentials lack permission to mark it as deleted",
+      immutabilityHint,
+    );
   }
   try {
     await blob.deleteImmutabilityPolicy({ abortSignal });
@@ -60,6 +64,6 @@ export async function deleteBlob(blob: BlockBlobClient, abortSignal: AbortSignal
   await blob.delete({ abortSignal }).catch((error: Refusal) => {
     // Another deletion has put its marker on top, and goes on from there.
     if (error.code !== "BlobImmutableDueToPolicy") throw error;
-    throw new RemoteFailure("transient", "the blob is locked again while it is deleted", "Run the command again.");
+    throw new RemoteFailure("transient", "the blob was locked again during deletion", "Run the command again.");
   });
 }

@@ -44,8 +44,8 @@ export function azureFailure(cause: unknown, account: AzureAccount): RemoteFailu
   if (reason) return new RemoteFailure(reason, words);
   if (code === "BlobArchived" || code === "BlobBeingRehydrated") return new RemoteFailure("archived", "Archive");
   if (code === "ContainerNotFound" || code === "ContainerBeingDeleted") {
-    const hint = `Correct the name, or create the container. If it is in another account, correct ${account.source}.`;
-    return new RemoteFailure("no bucket", `${account.endpoint ?? server.origin} has no such container`, hint);
+    const hint = `Check the container name, or create the container. If it belongs to another storage account, update ${account.source}.`;
+    return new RemoteFailure("no bucket", `container not found at ${account.endpoint ?? server.origin}`, hint);
   }
   const common = networkFailure(server, { code, status, words });
   if (common) return common;
@@ -56,24 +56,25 @@ export function azureFailure(cause: unknown, account: AzureAccount): RemoteFailu
   if (name === "RangeError" || (status !== undefined && !isAzure)) return foreignAnswer(server);
   if (notPermitted.test(code)) {
     const hint = account.sas
-      ? "Use a SAS for the container with the permissions to read, create, write, delete and list (rcwdl)."
-      : "Give this identity the role Storage Blob Data Contributor on the container.";
-    return new RemoteFailure("permission", `the credentials do not permit this (${code})`, hint);
+      ? "Use a container SAS token with read, create, write, delete and list permissions (rcwdl)."
+      : "Assign the Storage Blob Data Contributor role on the container to this identity.";
+    return new RemoteFailure("permission", `access denied (${code})`, hint);
   }
   if (status === 401 || status === 403) {
-    return new RemoteFailure("credentials", `the credentials are not accepted (${code})`, refusalHint(account, code));
+    return new RemoteFailure("credentials", `authentication failed (${code})`, refusalHint(account, code));
   }
-  const hint = `Check the container, ${account.source} and the network.`;
+  const hint = `Check the container name, ${account.source} and the network connection.`;
   return new RemoteFailure("other", status === undefined ? firstLine(message) : words, hint);
 }
 
 function refusalHint({ key, sas }: AzureAccount, code: string): string {
   const expiry = new Date(new URLSearchParams(sas).get("se") ?? "");
   if (!key && expiry.getTime() < systemClock.now())
-    return `The SAS expired at ${expiry.toISOString()}. Make a new one.`;
-  if (code === "KeyBasedAuthenticationNotPermitted") return "The account allows no keys. Use an identity.";
-  const what = key ? "the account's key, this host's clock" : sas ? "the SAS" : "the identity's tenant";
-  return `Check ${what}, and whether the account's firewall admits this host.`;
+    return `The SAS token expired at ${expiry.toISOString()}. Generate a new token.`;
+  if (code === "KeyBasedAuthenticationNotPermitted")
+    return "Shared key access is disabled for this storage account. Use a Microsoft Entra identity.";
+  const what = key ? "the account key, the system clock" : sas ? "the SAS token" : "the identity's tenant";
+  return `Check ${what} and the storage account's firewall rules.`;
 }
 
 /** Why no token could be had for the host's identity. */
@@ -83,9 +84,13 @@ export function identityFailure(cause: unknown): RemoteFailure {
   const [refusal] = /AADSTS\d+.*/.exec(message) ?? [];
   if (refusal === undefined && /^(?:AggregateAuthentication|CredentialUnavailable)Error$/.test(name)) {
     const hint =
-      "Set AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. Or give this host an identity: a workload identity, a managed identity, or az login. To see why an identity fails, set AZURE_LOG_LEVEL=warning.";
-    return new RemoteFailure("no credentials", "no credentials for it were found", hint);
+      "Set AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN, or use a workload identity, a managed identity or az login. To debug identity errors, set AZURE_LOG_LEVEL=warning.";
+    return new RemoteFailure("no credentials", "no Azure credentials found", hint);
   }
-  const hint = "Check AZURE_CLIENT_ID and AZURE_TENANT_ID, the identity's credential, and the network.";
-  return new RemoteFailure("no credentials", `the identity got no token (${firstLine(refusal ?? message)})`, hint);
+  const hint = "Check AZURE_CLIENT_ID, AZURE_TENANT_ID, the client credential and the network connection.";
+  return new RemoteFailure(
+    "no credentials",
+    `failed to get an Azure access token (${firstLine(refusal ?? message)})`,
+    hint,
+  );
 }

@@ -10,13 +10,13 @@ export const azureKind: StoreKind<AzureSettings> = {
     azureAccount: {
       value: "name",
       help: "Azure storage account (default: $AZURE_STORAGE_ACCOUNT)",
-      targetHelp: "its Azure storage account",
-      key: { example: "natsbackups", about: "Azure storage account; default: $AZURE_STORAGE_ACCOUNT." },
+      targetHelp: "Azure storage account of the destination repository",
+      key: { example: "natsbackups", about: "Azure storage account. Default: $AZURE_STORAGE_ACCOUNT." },
     },
     azureCredentials: {
       value: "file",
-      targetHelp: "file with its Azure connection string or SAS URL",
-      key: { example: "azure.txt", about: "File with an Azure connection string or a SAS URL." },
+      targetHelp: "file containing the Azure connection string or SAS URL of the destination repository",
+      key: { example: "azure.txt", about: "File containing an Azure connection string or SAS URL." },
     },
   },
   async open(address, options) {

@@ -24,7 +24,7 @@ import { azureFailure, serverOf } from "./azure-errors.ts";
 const dayMs = 24 * 3_600_000;
 
 const fixedLocks = {
-  instead: "Migrate the container to version-level immutability, whose locks can be extended.",
+  instead: "Migrate the container to version-level immutability so that locks can be extended.",
 };
 
 /** A container of Azure Blob Storage. */
@@ -115,7 +115,7 @@ export class AzureService implements RemoteService {
 
   async rules(prefix: string, abortSignal: AbortSignal): Promise<BucketRules> {
     const keepsVersions = (await this.versioning(prefix, abortSignal)) === "on";
-    const hiddenBecause = "only Azure's management API has them";
+    const hiddenBecause = "Azure only exposes lifecycle rules through its management API";
     return { maker: "Azure Blob Storage", prefix, keepsVersions, rules: [], hiddenBecause };
   }
 

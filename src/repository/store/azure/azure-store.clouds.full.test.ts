@@ -53,9 +53,9 @@ describe("a store in Azure Blob Storage", () => {
       assert.match(shown, expected);
       assert.doesNotMatch(shown, /sig=|SECRET|SharedKey /);
     };
-    await fails("AccountKey=SECRETSECRET", /not accepted.*STORE_DENIED.*account's key/s);
-    await fails(`SharedAccessSignature=${sasFor(address, "rl")}`, /do not permit.*STORE_DENIED.*rcwdl/s);
-    await fails(`SharedAccessSignature=${sasFor(address, "rcwdl", -dayMs)}`, /STORE_DENIED.*The SAS expired at/s);
+    await fails("AccountKey=SECRETSECRET", /authentication failed.*STORE_DENIED.*account key/s);
+    await fails(`SharedAccessSignature=${sasFor(address, "rl")}`, /access denied.*STORE_DENIED.*rcwdl/s);
+    await fails(`SharedAccessSignature=${sasFor(address, "rcwdl", -dayMs)}`, /STORE_DENIED.*The SAS token expired at/s);
     await using echo = await MeddlingProxy.start();
     for (const status of [400, 503]) {
       echo.meddle = async ({ url }) => ({

@@ -8,7 +8,8 @@ import type { AzureSettings } from "./azure-settings.ts";
 
 /** Throws USAGE for a malformed address. */
 export function azureStore(address: string, options: AzureSettings & RemoteOptions = {}): Store {
-  const hint = "A container's name has 3 to 63 small letters, digits and hyphens. The account goes in --azure-account.";
+  const hint =
+    "Use a container name of 3 to 63 lowercase letters, digits and hyphens. Specify the storage account with --azure-account.";
   const place = bucketAddress(address, "azure://container/prefix", /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/, hint);
   const connect = async (): Promise<AzureService> =>
     await AzureService.connect(await findAccount(address, options), place.bucket);

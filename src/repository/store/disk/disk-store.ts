@@ -142,12 +142,12 @@ export class DiskStore implements Store {
     const cause = (error instanceof RelightError ? error.cause : error) as NodeJS.ErrnoException | undefined;
     const [code, reason] = getSystemErrorMap().get(cause?.errno ?? 0) ?? [];
     if (code === undefined && error instanceof RelightError) return error;
-    const mine = `Give the user that runs Relight (id ${process.getuid?.() ?? "unknown"}) access to all of ${this.address}.`;
+    const mine = `Grant the user running Relight (uid ${process.getuid?.() ?? "unknown"}) access to ${this.address} and its contents.`;
     const hints: Readonly<Record<string, string>> = {
       EACCES: mine,
       EPERM: mine,
-      EROFS: "Mount the repository's volume for writing.",
-      ENOSPC: "The disk is full. Free some space, or enlarge the repository's volume.",
+      EROFS: "Mount the repository volume read-write.",
+      ENOSPC: "Free up disk space or expand the repository volume.",
     };
     const message = `${what}: ${code === undefined ? cause?.message : `${reason} (${code})`}`;
     return new RelightError("FILE_SYSTEM", message, { cause, hint: hints[code ?? ""] });

@@ -74,5 +74,5 @@ export class GcsClient {
 function serverAt(address: string, scheme: string, setting: string): Server {
   const url = URL.parse(address.includes("://") ? address : `${scheme}://${address}`);
   if (url && /^https?:$/.test(url.protocol)) return { origin: url.origin, product: "Google Cloud Storage", setting };
-  throw new RelightError("USAGE", `${setting} is not an address such as ${scheme}://host:port`);
+  throw new RelightError("USAGE", `invalid URL in ${setting}: expected ${scheme}://host:port`);
 }

@@ -40,29 +40,33 @@ export function gcsFailure(cause: unknown, server: Server): RemoteFailure {
   if (status === 416) return new RemoteFailure("past the end", words);
   // Another write of the same object was under way, or the body was changed on its way.
   if (status === 409 || (status === 400 && /MD5/.test(words)) || /rateLimitExceeded$/i.test(reason)) {
-    return new RemoteFailure("transient", words, "Run the command again later.");
+    return new RemoteFailure("transient", words, "Try again later.");
   }
   if (status === 401) {
-    const hint = "Check GOOGLE_APPLICATION_CREDENTIALS and this host's clock.";
-    return new RemoteFailure("credentials", `the credentials are not accepted (${words})`, hint);
+    const hint = "Check GOOGLE_APPLICATION_CREDENTIALS and the system clock.";
+    return new RemoteFailure("credentials", `authentication failed (${words})`, hint);
   }
   if (/^(?:retentionPolicyNotMet|objectUnderActiveHold)$/.test(reason)) return new RemoteFailure("locked", words);
   if (status === 403 && /^(?:|forbidden|insufficientPermissions)$/.test(reason)) {
-    const hint = "Give this account the role Storage Object User on the bucket.";
-    return new RemoteFailure("permission", `the credentials do not permit this (${words})`, hint);
+    const hint = "Grant the Storage Object User role on the bucket to this account.";
+    return new RemoteFailure("permission", `access denied (${words})`, hint);
   }
-  if (status === 403) return new RemoteFailure("credentials", `the store refuses (${words})`);
-  return new RemoteFailure("other", words, `Check the bucket, the credentials, ${server.setting} and the network.`);
+  if (status === 403) return new RemoteFailure("credentials", `request rejected (${words})`);
+  return new RemoteFailure(
+    "other",
+    words,
+    `Check the bucket name, the credentials, ${server.setting} and the network connection.`,
+  );
 }
 
 /** Why the credentials gave no token. */
-export function tokenFailure(cause: unknown, file = "the file of credentials"): RemoteFailure {
+export function tokenFailure(cause: unknown, file = "the credentials file"): RemoteFailure {
   const { message } = cause as Error;
   const hint =
-    "Name a file of credentials in GOOGLE_APPLICATION_CREDENTIALS. Or give this host an identity: a workload identity, a service account, or gcloud auth application-default login.";
+    "Set GOOGLE_APPLICATION_CREDENTIALS to a credentials file, or use a workload identity, an attached service account or gcloud auth application-default login.";
   const failure = (text: string): RemoteFailure => new RemoteFailure("no credentials", text, hint);
-  if (/^Could not load the default credentials/.test(message)) return failure("no credentials for it were found");
+  if (/^Could not load the default credentials/.test(message)) return failure("no Google Cloud credentials found");
   // The parser's message quotes the file.
-  if (/JSON|Unexpected token/.test(message)) return failure(`${file} is not what Google issues`);
-  return failure(`the credentials got no token (${firstLine(message)})`);
+  if (/JSON|Unexpected token/.test(message)) return failure(`${file} does not contain valid Google Cloud credentials`);
+  return failure(`failed to get a Google Cloud access token (${firstLine(message)})`);
 }

@@ -9,17 +9,21 @@ export const gcsKind: StoreKind<GcsSettings> = {
   options: {
     gsEndpoint: {
       value: "url",
-      help: "URL of a private or regional endpoint of Google Cloud Storage",
-      targetHelp: "its endpoint of Google Cloud Storage",
+      help: "private or regional Google Cloud Storage endpoint URL",
+      targetHelp: "Google Cloud Storage endpoint URL of the destination repository",
       key: {
         example: "https://storage.europe-west3.rep.googleapis.com",
-        about: "A private or regional endpoint of Google Cloud Storage.",
+        about: "Private or regional Google Cloud Storage endpoint URL.",
       },
     },
     gsCredentials: {
       value: "file",
-      targetHelp: "file with its Google credentials (default: $GOOGLE_APPLICATION_CREDENTIALS)",
-      key: { example: "google.json", about: "File with Google credentials; default: the application default ones." },
+      targetHelp:
+        "Google Cloud credentials file for the destination repository (default: $GOOGLE_APPLICATION_CREDENTIALS)",
+      key: {
+        example: "google.json",
+        about: "Google Cloud credentials file. Default: Application Default Credentials.",
+      },
     },
   },
   async open(address, options) {

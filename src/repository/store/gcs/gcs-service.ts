@@ -33,7 +33,7 @@ const listedFields =
   "kind,nextPageToken,items(name,generation,size,md5Hash,timeCreated,timeDeleted,retention,retentionExpirationTime)";
 
 const lockHint =
-  "Allow this account storage.buckets.get, storage.objects.update and storage.objects.setRetention on the bucket.";
+  "Grant storage.buckets.get, storage.objects.update and storage.objects.setRetention on the bucket to this account.";
 
 /** A bucket of Google Cloud Storage. Objects of every storage class can be read at once, so nothing is archived. */
 export class GcsService implements RemoteService {
@@ -145,7 +145,7 @@ export class GcsService implements RemoteService {
         signal,
       );
       const keepsVersions = objects.some(({ ended }) => ended !== undefined);
-      return { ...known, keepsVersions, rules: [], hiddenBecause: "that takes storage.buckets.get" };
+      return { ...known, keepsVersions, rules: [], hiddenBecause: "the storage.buckets.get permission is required" };
     }
   }
 
@@ -155,7 +155,7 @@ export class GcsService implements RemoteService {
     const seconds = Number(data.retentionPolicy?.retentionPeriod ?? 0);
     if (seconds === 0) return undefined;
     if (data.objectRetention?.mode !== "Enabled") {
-      return { instead: "Enable object retention on the bucket, so that each object's lock can be extended." };
+      return { instead: "Enable object retention on the bucket so that locks can be extended per object." };
     }
     return { ms: 1000 * seconds, isFinal: data.retentionPolicy?.isLocked === true };
   }
@@ -190,8 +190,8 @@ export class GcsService implements RemoteService {
   readonly #noBucket = (error: unknown): never => {
     if (!this.#isNotFound(error)) throw error;
     const { origin, setting } = this.#client.server;
-    const hint = `Correct the name, or create the bucket. If it exists elsewhere, correct ${setting}.`;
-    throw new RemoteFailure("no bucket", `${origin} has no such bucket`, hint);
+    const hint = `Check the bucket name, or create the bucket. If the bucket is on another endpoint, update ${setting}.`;
+    throw new RemoteFailure("no bucket", `bucket not found at ${origin}`, hint);
   };
 
   /** The client does not report every body that ends early. */

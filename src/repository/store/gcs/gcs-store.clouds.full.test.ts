@@ -125,7 +125,7 @@ describe("a store in Google Cloud Storage", () => {
         await assert.rejects(listing, (error: Error) => message.test(error.message) && !/SECRET/.test(inspect(error)));
       };
       t.mock.property(process, "env", { ...process.env, HOME: directory });
-      await fails({}, /no credentials for it were found/);
+      await fails({}, /no Google Cloud credentials found/);
       const identity = {
         type: "external_account",
         audience: "//iam.example/pool",
@@ -140,14 +140,14 @@ describe("a store in Google Cloud Storage", () => {
       const store = gcsStore(address, { gsEndpoint: proxy.origin });
       assert.equal(text(await store.get("keys/1")), "1");
       valid = "SECRET-2";
-      await fails({}, /credentials are not accepted/);
+      await fails({}, /authentication failed/);
       writeFileSync(token, valid);
       await store.put("keys/2", Buffer.from("2"));
       writeFileSync(token, "SECRET-refused");
-      await fails({}, /got no token.*invalid_grant/);
+      await fails({}, /failed to get .* access token.*invalid_grant/);
       writeFileSync(file, '{"private_key": SECRET}');
-      await fails({}, /file of credentials is not what Google issues/);
-      await fails({ gsCredentials: file }, /google\.json is not what Google issues/);
+      await fails({}, /credentials file does not contain valid/);
+      await fails({ gsCredentials: file }, /google\.json does not contain valid/);
       await fails({ gsCredentials: `${file}x` }, /google\.jsonx does not exist/);
     });
     assert.equal(warn.mock.callCount(), 0);

@@ -17,7 +17,7 @@ export function bucketAddress(address: string, form: string, bucketName: RegExp,
   // Clients and servers resolve these as they do in paths, so objects would be written and listed in different places.
   const isOdd = (folder: string): boolean => /^\.{0,2}$|\\/.test(folder);
   if (!bucketName.test(bucket) || folders.some(isOdd)) {
-    throw new RelightError("USAGE", `${address} is not an address such as ${form}`, { hint });
+    throw new RelightError("USAGE", `invalid repository location ${address}: expected ${form}`, { hint });
   }
   return { address, bucket, prefix: folders.map((folder) => `${folder}/`).join("") };
 }

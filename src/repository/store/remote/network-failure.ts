@@ -20,12 +20,16 @@ export const isBusyStatus = (status = 0): boolean =>
 export const foreignAnswer = ({ origin, product, setting }: Server): RemoteFailure =>
   new RemoteFailure(
     "other",
-    `${origin} does not answer like ${product}`,
-    `Correct ${setting}: the host, the port, and http or https as the server expects.`,
+    `unexpected response from ${origin}: not a valid ${product} endpoint`,
+    `Check the host, port and scheme (http or https) in ${setting}.`,
   );
 
 export const brokenConnection = ({ origin }: Server): RemoteFailure =>
-  new RemoteFailure("transient", `the connection to ${origin} broke off`, "Check the network, and try again.");
+  new RemoteFailure(
+    "transient",
+    `the connection to ${origin} was interrupted`,
+    "Check the network connection and try again.",
+  );
 
 /** The failures that all services have in common. `words` are the service's own. Undefined for any other. */
 export function networkFailure(
@@ -36,21 +40,21 @@ export function networkFailure(
   if (unreachable.test(code)) {
     return new RemoteFailure(
       "transient",
-      `${origin} cannot be reached (${code})`,
-      `Check the network, and ${setting}.`,
+      `${origin} is unreachable (${code})`,
+      `Check the network connection and ${setting}.`,
     );
   }
   if (broken.test(code)) return brokenConnection(server);
   if (/^(?:HPE_|EPROTO$|ERR_SSL)/.test(code)) return foreignAnswer(server);
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
-    const hint = "If a proxy or a private authority signs it, name the authority's file in NODE_EXTRA_CA_CERTS.";
-    return new RemoteFailure("other", `the certificate of ${origin} is not trusted (${code})`, hint);
+    const hint = "If you use a proxy or a private CA, set NODE_EXTRA_CA_CERTS to the CA certificate file.";
+    return new RemoteFailure("other", `the TLS certificate of ${origin} is not trusted (${code})`, hint);
   }
   if (!isBusyStatus(status)) return undefined;
   return new RemoteFailure(
     "transient",
-    `the store is unavailable or too busy (${words})`,
-    "Run the command again later.",
+    `the storage service is unavailable or overloaded (${words})`,
+    "Try again later.",
   );
 }
 

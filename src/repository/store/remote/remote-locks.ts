@@ -40,16 +40,17 @@ export async function renewLocks(
   if (rule instanceof RemoteFailure) {
     // The usual roles do not show a bucket's settings. That matters only if its objects are locked.
     const signs = await signsOfLocks(bucket, store, isNeeded, locks);
-    const text = "no lock was renewed, because this user may not read the bucket's retention";
+    const text = "object locks were not renewed: no permission to read the bucket's retention settings";
     if (signs === "locks") throw notRenewed(bucket, text, rule, inTime(locks.ruleHint), 0);
     if (signs === "none") return { renewed: 0 };
-    const doubt = "this user may not ask whether the bucket has locks. If it has, they were not renewed";
+    const doubt = "no permission to check whether the bucket uses object locks, so no locks were renewed";
     return { renewed: 0, warning: `${doubt}. ${locks.ruleHint}` };
   }
   if (rule === undefined) return { renewed: 0 };
   if ("instead" in rule) {
     // The owner has chosen this kind of lock, and no later prune could do better.
-    const text = "the store's locks end a fixed time after each object was written, even if newer backups need it";
+    const text =
+      "object locks in this bucket cannot be extended and will expire even if newer backups still need the objects";
     return { renewed: 0, warning: `${text}. ${rule.instead}` };
   }
 
@@ -78,7 +79,7 @@ export async function renewLocks(
   });
   const [refusal] = refusals;
   if (refusal === undefined) return warning ? { renewed, warning } : { renewed };
-  const text = `the locks of ${countText(refusals.length, "object")} were not renewed`;
+  const text = `failed to renew the lock on ${countText(refusals.length, "object")}`;
   const hint = refusal.reason === "permission" ? inTime(locks.setHint) : refusal.hint;
   throw notRenewed(bucket, text, refusal, hint, renewed);
 }
@@ -90,8 +91,7 @@ async function listNeeded(store: LockedStore, isNeeded: IsNeeded, { versionsHint
   } catch (failure) {
     if (versionsHint === undefined) throw failure;
     unlessReason("permission")(failure);
-    const text =
-      "the newest version of each object was locked, because this user cannot see whether somebody overwrote it";
+    const text = "no permission to check for overwritten objects, so the latest version of each object was locked";
     return { objects: listed, warning: `${text}. ${versionsHint}` };
   }
 }
@@ -114,7 +114,7 @@ async function signsOfLocks(
 
 const spareKey = (bucket: RemoteBucket): string => bucket.at(`check-${randomBytes(8).toString("hex")}`).key;
 
-const inTime = (hint: string): string => `${hint} Then, before the locks end, run: relight prune`;
+const inTime = (hint: string): string => `${hint} Then renew the locks before they expire: relight prune`;
 
 const notRenewed = (
   { address }: RemoteBucket,

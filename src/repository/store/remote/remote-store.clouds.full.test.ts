@@ -164,7 +164,7 @@ for (const [name, start] of emulators) {
       const waited = async (): Promise<number> => {
         const began = clock.time;
         proxy.meddle = refusal(503, "ServerBusy", "backendError");
-        await assert.rejects(store.get("config"), { code: "STORE_FAILED", message: /unavailable or too busy/ });
+        await assert.rejects(store.get("config"), { code: "STORE_FAILED", message: /unavailable or overloaded/ });
         proxy.meddle = (_, forward) => forward();
         return clock.time - began;
       };
@@ -184,18 +184,22 @@ for (const [name, start] of emulators) {
       };
       await failsWith(await openStore(store.address.replace("test-", "none-")), { code: "BUCKET_NOT_FOUND" });
       proxy.meddle = refusal(403, "AuthorizationPermissionMismatch", "forbidden");
-      await failsWith(store, { code: "STORE_DENIED", message: /do not permit/, hint: /role Storage/ });
+      await failsWith(store, {
+        code: "STORE_DENIED",
+        message: /access denied/,
+        hint: /Storage (Blob Data Contributor|Object User) role/,
+      });
       await assert.rejects(store.delete("config"), { code: "DELETION_REFUSED" });
       proxy.meddle = refusal(401, "InvalidAuthenticationInfo", "authError");
-      await failsWith(store, { code: "STORE_DENIED", message: /not accepted/ });
+      await failsWith(store, { code: "STORE_DENIED", message: /authentication failed/ });
       await assert.rejects(store.delete("config"), { code: "STORE_DENIED" });
       for (const status of [200, 201, 404]) {
         proxy.meddle = async () => ({ status, headers: { "content-type": "text/html" }, body: "<html>Hello</html>" });
-        await failsWith(store, { code: "STORE_FAILED", message: /does not answer like/ });
+        await failsWith(store, { code: "STORE_FAILED", message: /unexpected response/ });
       }
       emulator.use(`http://127.0.0.1:${await freePorts(1)}`);
       const unreachable = await openStore(store.address, { retryTimeoutMs: 0 });
-      await failsWith(unreachable, { code: "STORE_FAILED", message: /cannot be reached \(ECONNREFUSED\)/ });
+      await failsWith(unreachable, { code: "STORE_FAILED", message: /is unreachable \(ECONNREFUSED\)/ });
     });
   });
 }

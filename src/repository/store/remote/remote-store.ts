@@ -123,7 +123,8 @@ export class RemoteStore implements Store {
   /** The better way, because some locked buckets would not delete an object that was written for this purpose. */
   async #timeOfAnswer(): Promise<Date> {
     const { date } = await this.#bucket.list("config").catch(this.#bucket.fail());
-    if (!date?.getTime()) throw new RelightError("STORE_FAILED", `${this.address}: the store's answers have no date`);
+    if (!date?.getTime())
+      throw new RelightError("STORE_FAILED", `${this.address}: the server response has no Date header`);
     return date;
   }
 
@@ -135,7 +136,7 @@ export class RemoteStore implements Store {
     // A prune deletes it if the store refuses now.
     await tryDelete(this, name);
     if (found) return found.modified;
-    throw new RelightError("STORE_FAILED", `${this.address} does not have an object that was just written`);
+    throw new RelightError("STORE_FAILED", `${this.address}: an object was not found immediately after it was written`);
   }
 
   async #put(name: string, content: Uint8Array, purpose: Purpose, pace?: Pace): Promise<void> {

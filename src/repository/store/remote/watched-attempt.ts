@@ -104,8 +104,10 @@ export class WatchedAttempt<Result> {
     if (this.#open.size === 0) return;
     const { service, clock, idleMs } = this.#watch;
     const giveUp = (): void => {
-      const message = `the store has not answered for ${idleMs / 1000} s`;
-      this.#outcome.reject(new RemoteFailure("transient", message, "Check the network, and the store's address."));
+      const message = `no response from the storage service for ${idleMs / 1000} s`;
+      this.#outcome.reject(
+        new RemoteFailure("transient", message, "Check the network connection and the storage endpoint URL."),
+      );
     };
     if (!service.hasTimeouts) this.#stopTimers.push(clock.after(idleMs, giveUp));
     this.#repeatAfter(timersInWait);

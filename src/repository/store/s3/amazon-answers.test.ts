@@ -49,7 +49,7 @@ describe("an S3 store with Amazon's answers", () => {
     for (const endpoint of [new URL(server.endpoint).host, "localhost:9000", "minio.example.com"])
       assert.throws(() => s3Store("s3://backups", { endpoint }), { code: "USAGE", hint: /https:\/\/ or http:/ });
     const store = s3Store("s3://backups", { endpoint: `${server.endpoint}/backups` });
-    await assert.rejects(store.list(""), { code: "STORE_FAILED", hint: /ends with the bucket's name/ });
+    await assert.rejects(store.list(""), { code: "STORE_FAILED", hint: /ends with the bucket name/ });
   });
 
   it("soon gives up on lifecycle rules that the server always fails to show", async () => {
@@ -67,7 +67,7 @@ describe("an S3 store with Amazon's answers", () => {
     await using server = await UnrulyS3.start();
     for (const number of [1, 2, 3]) await open(server).put(packName(number), Buffer.from("x"));
     [server.amazon.pageSize, server.omitsTokens] = [2, true];
-    await assert.rejects(open(server).list("packs/"), /cut a listing short/);
+    await assert.rejects(open(server).list("packs/"), /truncated listing/);
   });
 
   it("locks an object from before the bucket's versions, on a server that cannot name its version", async () => {

@@ -6,7 +6,7 @@ import { headObject } from "./s3-reads.ts";
 /** For Glacier Flexible Retrieval, Glacier Deep Archive, and the archive tiers of Intelligent-Tiering. */
 export async function archiveState(call: S3Call, object: ArchivedObject): Promise<ArchiveState> {
   const head = await headObject(call, object);
-  if (head === undefined) throw new RemoteFailure("missing", "there is no such object");
+  if (head === undefined) throw new RemoteFailure("missing", "object not found");
   if (head.Restore?.includes('ongoing-request="true"')) return "thawing";
   if (head.ArchiveStatus !== undefined) return "archived";
   return object.archiveTier?.isCertain && head.Restore === undefined ? "archived" : "readable";

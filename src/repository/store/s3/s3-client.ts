@@ -108,9 +108,9 @@ async function readBundle(path: string): Promise<string> {
     new X509Certificate(text);
     return text;
   } catch (cause) {
-    throw new RelightError("USAGE", `${path} cannot be read as certificates in PEM`, {
+    throw new RelightError("USAGE", `cannot load PEM certificates from ${path}`, {
       cause,
-      hint: "Correct AWS_CA_BUNDLE, or ca_bundle in the AWS profile.",
+      hint: "Check AWS_CA_BUNDLE, or ca_bundle in the AWS profile.",
     });
   }
 }

@@ -38,7 +38,7 @@ describe("server-side encryption", () => {
     const upload = async (setting?: string): Promise<void> => (await open(setting)).put("a", Buffer.from("a"));
     server.amazon.demandsEncryption = ["aws:kms", arn];
     await assert.rejects(upload(), { code: "STORE_DENIED", hint: /x-amz-server-side-encryption.*--s3-encryption/ });
-    await assert.rejects(upload("AES256"), { hint: /another server-side encryption than AES256/ });
+    await assert.rejects(upload("AES256"), { hint: /server-side encryption other than AES256/ });
     for (const answer of [
       s3Error(501, "NotImplemented", "", "Server side encryption specified but KMS is not configured"),
       s3Error(400, "KMS.NotFoundException", "", "Invalid keyId"),
@@ -48,7 +48,7 @@ describe("server-side encryption", () => {
       await assert.rejects(upload("alias/none"), { hint: /--s3-encryption/ });
     }
     server.amazon.denied.add("s3:GetObject");
-    await assert.rejects((await open()).get("a"), { hint: "Allow this user s3:GetObject." });
+    await assert.rejects((await open()).get("a"), { hint: "Grant s3:GetObject to this user." });
   });
 
   it("comes from its variable, unless a setting says otherwise", async (context) => {

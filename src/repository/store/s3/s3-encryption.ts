@@ -2,7 +2,7 @@ import type { PutObjectCommandInput } from "@aws-sdk/client-s3";
 
 export type Encryption = Pick<PutObjectCommandInput, "ServerSideEncryption" | "SSEKMSKeyId">;
 
-export const encryptionForms = "AES256, aws:kms, the ARN or name of a KMS key, or none";
+export const encryptionForms = "AES256, aws:kms, a KMS key ARN or name, or none";
 
 /** The headers that the setting asks for. Undefined if it has none of the `encryptionForms`. Pure. */
 export function encryptionOf(setting: string): Encryption | undefined {

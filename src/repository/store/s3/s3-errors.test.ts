@@ -11,10 +11,22 @@ const address = "s3://backups/nats";
 
 /** Each server answer, with the expected error code, message and hint. */
 const answers: readonly (readonly [what: string, S3Fault, ErrorCode, message: RegExp, hint: RegExp])[] = [
-  ["no such bucket", s3Error(404, "NoSuchBucket"), "BUCKET_NOT_FOUND", /has no such bucket/, /create the bucket/],
-  ["an unknown access key", s3Error(403, "InvalidAccessKeyId"), "STORE_DENIED", /not accepted/, /AWS_ACCESS_KEY_ID/],
-  ["a wrong secret", s3Error(403, "SignatureDoesNotMatch"), "STORE_DENIED", /not accepted/, /AWS_SECRET_ACCESS_KEY/],
-  ["no permission", s3Error(403, "AccessDenied"), "STORE_DENIED", /do not permit/, /s3:GetObject/],
+  ["no such bucket", s3Error(404, "NoSuchBucket"), "BUCKET_NOT_FOUND", /bucket not found/, /create the bucket/],
+  [
+    "an unknown access key",
+    s3Error(403, "InvalidAccessKeyId"),
+    "STORE_DENIED",
+    /authentication failed/,
+    /AWS_ACCESS_KEY_ID/,
+  ],
+  [
+    "a wrong secret",
+    s3Error(403, "SignatureDoesNotMatch"),
+    "STORE_DENIED",
+    /authentication failed/,
+    /AWS_SECRET_ACCESS_KEY/,
+  ],
+  ["no permission", s3Error(403, "AccessDenied"), "STORE_DENIED", /access denied/, /s3:GetObject/],
   [
     "another region",
     s3Error(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>"),
@@ -25,10 +37,10 @@ const answers: readonly (readonly [what: string, S3Fault, ErrorCode, message: Re
     { ...s3Error(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": "eu-west-1" } },
     ...(["STORE_FAILED", /region eu-west-1/, /AWS_REGION=eu-west-1/] as const),
   ],
-  ["a web page", { status: 200, body: "<html>Hello" }, "STORE_FAILED", /not answer like an S3/, /--s3-endpoint/],
-  ["a page not found", { status: 404, body: "no page" }, "STORE_FAILED", /not answer like an S3/, /--s3-endpoint/],
-  ["503 for good", "busy", "STORE_FAILED", /too busy \(SlowDown/, /later/],
-  ["nothing", "lost", "STORE_FAILED", /cannot be reached/, /network/],
+  ["a web page", { status: 200, body: "<html>Hello" }, "STORE_FAILED", /not a valid S3 endpoint/, /--s3-endpoint/],
+  ["a page not found", { status: 404, body: "no page" }, "STORE_FAILED", /not a valid S3 endpoint/, /--s3-endpoint/],
+  ["503 for good", "busy", "STORE_FAILED", /overloaded \(SlowDown/, /later/],
+  ["nothing", "lost", "STORE_FAILED", /is unreachable/, /network/],
 ];
 
 describe("an S3 store that cannot be used", () => {
@@ -74,7 +86,7 @@ describe("an S3 store that cannot be used", () => {
       assert.equal(server.objects.size, 0);
     }
     server.fault = () => passing[1];
-    await assert.rejects(store.list(""), { code: "STORE_FAILED", message: /unavailable or too busy .*520/ });
+    await assert.rejects(store.list(""), { code: "STORE_FAILED", message: /unavailable or overloaded .*520/ });
   });
 
   it("is retried in the region that the server reports", async () => {
@@ -130,13 +142,10 @@ describe("an S3 store that cannot be used", () => {
       const store = new RemoteStore({ address, bucket: "backups", prefix: "", connect }, { retryTimeoutMs: 0 });
       return store.list("").then(String, ({ code, message, hint }: RelightError) => `${code}: ${message}. ${hint}`);
     };
-    assert.match(await errorText(system("ENOTFOUND")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
-    assert.match(
-      await errorText(system("ECONNREFUSED")),
-      /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/,
-    );
-    assert.match(await errorText(system("EPROTO")), /STORE_FAILED: .*does not answer like an S3 server.*https/);
+    assert.match(await errorText(system("ENOTFOUND")), /STORE_FAILED: .*minio:9000 is unreachable.*--s3-endpoint/);
+    assert.match(await errorText(system("ECONNREFUSED")), /STORE_FAILED: .*minio:9000 is unreachable.*--s3-endpoint/);
+    assert.match(await errorText(system("EPROTO")), /STORE_FAILED: .*not a valid S3 endpoint.*https/);
     const none = new CredentialsFailure(new Error("Could not load credentials from any providers"));
-    assert.match(await errorText(none), /STORE_DENIED: .*no credentials.*AWS_ACCESS_KEY_ID/);
+    assert.match(await errorText(none), /STORE_DENIED: .*no AWS credentials.*AWS_ACCESS_KEY_ID/);
   });
 });

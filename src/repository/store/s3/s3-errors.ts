@@ -124,23 +124,23 @@ const lacksRegion = ({ message, $metadata }: Failure): boolean =>
   $metadata === undefined && /^(?:Region (?:is missing|not accepted)|Invalid region)/i.test(message);
 
 const checkKeys = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.";
-const checkProxy = "Check HTTPS_PROXY or HTTP_PROXY, with its user and password. Or list the host in NO_PROXY.";
+const checkProxy = "Check the proxy URL and credentials in HTTPS_PROXY or HTTP_PROXY, or add the host to NO_PROXY.";
 const checkCertificate =
-  "Check the server's name and certificate. For an authority of your own, set AWS_CA_BUNDLE to its file.";
+  "Check the server's hostname and certificate. If you use a private CA, set AWS_CA_BUNDLE to the CA certificate file.";
 const setRegion =
-  "Set AWS_REGION to the bucket's region, such as eu-central-1. For a server other than Amazon's, set --s3-endpoint.";
+  "Set AWS_REGION to the bucket's region, such as eu-central-1. For S3-compatible storage, set --s3-endpoint.";
 
 /** Gives the SDK's own reason. */
 function credentialsFailure(cause: Failure): RemoteFailure {
   const { name, message } = cause;
   if (/^Could not load credentials from any providers/.test(message)) {
-    return new RemoteFailure("no credentials", "no credentials for it were found", checkKeys, { cause });
+    return new RemoteFailure("no credentials", "no AWS credentials found", checkKeys, { cause });
   }
   // The arguments of a `credential_process` may be secret.
-  const said = firstLine(message).replace(/Command failed: .*/, "the profile's credential_process has failed");
+  const said = firstLine(message).replace(/Command failed: .*/, "the profile's credential_process failed");
   const words = statusOf(cause) === undefined ? said || cause.code : `${name}: ${said}`;
   const reason = isTransient(cause) ? "transient" : expiredCredentials.includes(name) ? "expired" : "no credentials";
-  return new RemoteFailure(reason, `no credentials could be obtained (${words})`, credentialsHint(cause), { cause });
+  return new RemoteFailure(reason, `failed to get AWS credentials (${words})`, credentialsHint(cause), { cause });
 }
 
 function credentialsHint(error: Failure): string {
@@ -148,14 +148,15 @@ function credentialsHint(error: Failure): string {
   if (error instanceof ProxyFailure) return checkProxy;
   if (certificate.test(code)) return checkCertificate;
   if (lacksRegion(error)) return setRegion;
-  if (isTransient(error)) return "Check the network to the service that issues them, such as STS, and try again.";
+  if (isTransient(error))
+    return "Check the network connection to the credentials provider, such as STS, and try again.";
   if (/\bSSO\b/i.test(message) || /^(?:Unauthorized|Forbidden)Exception\b/.test(message)) {
-    return "Sign in again with `aws sso login`, for the same profile. An agent needs credentials that renew themselves, such as a role.";
+    return "Run `aws sso login` for this profile. For the agent, use credentials that refresh automatically, such as an IAM role.";
   }
   if (name === "AccessDenied" || /\bsts:AssumeRole/.test(message)) {
-    return "Check the role in AWS_ROLE_ARN or the profile's role_arn. Its trust policy must admit this identity: in Kubernetes, the pod's service account and namespace.";
+    return "Check the role in AWS_ROLE_ARN or the profile's role_arn. The role's trust policy must allow this identity (in Kubernetes, the pod's service account and namespace).";
   }
-  return "Check the source of the credentials: AWS_PROFILE, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE, or the container's role.";
+  return "Check the credentials source: AWS_PROFILE, AWS_ROLE_ARN with AWS_WEB_IDENTITY_TOKEN_FILE, or the container's IAM role.";
 }
 
 /** Says why a request has failed, with a hint. `server` is the endpoint, as it was given. */
@@ -169,7 +170,7 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     new RemoteFailure(isTransient(error) ? "transient" : reason, text, hint, { cause });
 
   if (name === "NoSuchKey" || name === "NoSuchVersion") {
-    const hint = `It was deleted, but the bucket keeps old versions. To read those, add ${Flag.asOf} with a time before that.`;
+    const hint = `The object was deleted, but the bucket is versioned. To read the previous version, pass ${Flag.asOf} with a time before the deletion.`;
     return failure(
       "missing",
       `${name}: ${message}`,
@@ -177,8 +178,8 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     );
   }
   if (wantsHostName(error)) {
-    const hint = "Set --s3-addressing (`s3 addressing` in the agent's file) to virtual.";
-    return failure("unusable", `${endpoint} wants the bucket in the host name (${name}: ${message})`, hint);
+    const hint = "Set --s3-addressing (`s3_addressing` in the configuration file) to virtual.";
+    return failure("unusable", `${endpoint} requires virtual-hosted addressing (${name}: ${message})`, hint);
   }
   if (isLocked(error)) return failure("locked", `the object is locked (${name})`);
   if (status === 412) return failure("exists", `${name}: ${message}`);
@@ -187,103 +188,105 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     return failure("archived", error.AccessTier ?? error.StorageClass ?? "a cold storage class");
   }
   if (name === "NoSuchBucket") {
-    const hint = "Correct the name, or create the bucket. If it exists elsewhere, correct --s3-endpoint.";
-    return failure("no bucket", `${endpoint} has no such bucket`, hint);
+    const hint =
+      "Check the bucket name, or create the bucket. If the bucket is on another server, update --s3-endpoint.";
+    return failure("no bucket", `bucket not found at ${endpoint}`, hint);
   }
-  if (lacksRegion(error)) return failure("unusable", `no usable region is set (${firstLine(message)})`, setRegion);
+  if (lacksRegion(error))
+    return failure("unusable", `the AWS region is missing or invalid (${firstLine(message)})`, setRegion);
   if (expiredCredentials.includes(name)) {
-    const hint = "Renew them. Relight reads a credentials file again by itself, but cannot see changed variables.";
+    const hint =
+      "Renew the credentials. Relight reloads credentials files automatically, but must be restarted if environment variables change.";
     return failure("expired", `the credentials have expired (${name})`, hint);
   }
-  if (areCredentialsRefused(error))
-    return failure("credentials", `the credentials are not accepted (${name})`, checkKeys);
+  if (areCredentialsRefused(error)) return failure("credentials", `authentication failed (${name})`, checkKeys);
   if (name === "RequestTimeTooSkewed") {
-    return failure("unusable", "the clocks of this host and of the store differ too much", "Set this host's clock.");
+    return failure(
+      "unusable",
+      "the clock skew between this host and the S3 server is too large",
+      "Synchronize the system clock.",
+    );
   }
   if (isElsewhere(error)) {
     const region = otherRegion(error);
     const hint = region ? `Set AWS_REGION=${region}` : "Set AWS_REGION to the bucket's region.";
-    return failure("unusable", `the bucket is in ${region ? `the region ${region}` : "another region"}`, hint);
+    return failure("unusable", `the bucket is in ${region ? `region ${region}` : "another region"}`, hint);
   }
   if (cause instanceof ProxyFailure) {
-    return failure("unusable", `${endpoint} cannot be reached: ${message}`, checkProxy);
+    return failure("unusable", `${endpoint} is unreachable: ${message}`, checkProxy);
   }
   if (certificate.test(code)) {
     // After a semicolon Node recommends one of its own flags.
     return failure(
       "unusable",
-      `the certificate of ${endpoint} is not trusted (${message.split(";")[0]})`,
+      `the TLS certificate of ${endpoint} is not trusted (${message.split(";")[0]})`,
       checkCertificate,
     );
   }
   if (isOfKms(error) && !isTransient(error)) {
-    const key = error.upload?.SSEKMSKeyId ? `the KMS key of ${encryptionSetting}` : "the bucket's KMS key";
-    const hint = `Check that ${key} exists and is enabled, and allow this user kms:Decrypt and kms:GenerateDataKey.`;
-    return failure(
-      "permission",
-      `the key that the bucket is encrypted with cannot be used (${name}: ${message})`,
-      hint,
-    );
+    const key = error.upload?.SSEKMSKeyId ? `the KMS key set in ${encryptionSetting}` : "the bucket's KMS key";
+    const hint = `Check that ${key} exists and is enabled, and grant kms:Decrypt and kms:GenerateDataKey to this user.`;
+    return failure("permission", `cannot use the bucket's KMS key (${name}: ${message})`, hint);
   }
   if (error.upload && status !== 403 && isDeclined(error) && /encrypt|\bKMS\b|\bSSE\b/i.test(message)) {
-    const text = `the store refuses the upload for its server-side encryption (${name}: ${message})`;
-    return failure("other", text, `Set ${encryptionSetting} to what the server takes: ${encryptionForms}.`);
+    const text = `upload rejected because of the server-side encryption setting (${name}: ${message})`;
+    return failure("other", text, `Set ${encryptionSetting} to a value that the server supports: ${encryptionForms}.`);
   }
   if (status === 403 && error.upload) {
-    return failure("permission", `the store refuses the upload (${name}: ${message})`, uploadHint(error));
+    return failure("permission", `upload denied (${name}: ${message})`, uploadHint(error));
   }
   if (status === 403) {
     // Amazon names the permission, but only to users of the bucket's own organisation.
     const [, lacking] = /perform: (s3:\w+)/.exec(message ?? "") ?? [];
     const hint = lacking
-      ? `Allow this user ${lacking}.`
-      : "Allow this user s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject in it.";
-    return failure("permission", `the credentials do not permit this (${name}: ${message})`, hint);
+      ? `Grant ${lacking} to this user.`
+      : "Grant this user s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on its objects.";
+    return failure("permission", `access denied (${name}: ${message})`, hint);
   }
   if (name === "NotImplemented") {
-    return failure("other", `the server lacks something that a repository needs: ${message}`);
+    return failure("other", `the S3 server does not support a required feature: ${message}`);
   }
   if (connection.test(code) || name === "TimeoutError") {
     const { hostname } = error;
     if (hostname?.endsWith(`.${URL.parse(server)?.hostname}`)) {
       const hint =
-        "Check the network, the bucket's name and --s3-endpoint. If the server has no host names for buckets, set --s3-addressing to path.";
-      return failure("unusable", `${hostname} cannot be reached (${code})`, hint);
+        "Check the network connection, the bucket name and --s3-endpoint. If the server does not support virtual-hosted addressing, set --s3-addressing to path.";
+      return failure("unusable", `${hostname} is unreachable (${code})`, hint);
     }
     const hint =
-      "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL, with https or http as the server expects.";
-    return failure("unusable", `${endpoint} cannot be reached (${code || message})`, hint);
+      "Check the network connection and the URL in --s3-endpoint or AWS_ENDPOINT_URL, including the scheme (http or https).";
+    return failure("unusable", `${endpoint} is unreachable (${code || message})`, hint);
   }
   if (isBusyStatus(status) && isForeign(error)) {
-    const hint = "Run the command again later. If this lasts, check --s3-endpoint and any proxy before the store.";
-    return failure("transient", `the store is unavailable or too busy (status ${status})`, hint);
+    const hint = "Try again later. If the error persists, check --s3-endpoint and any proxy in front of the S3 server.";
+    return failure("transient", `the storage service is unavailable or overloaded (HTTP ${status})`, hint);
   }
   if (cause instanceof NotS3 || $response !== undefined ? isForeign(error) : /^(?:HPE_|EPROTO|ERR_SSL)/.test(code)) {
     const hint =
-      "Correct --s3-endpoint or AWS_ENDPOINT_URL: the port of the S3 API, and http or https as the server expects.";
-    return failure("unusable", `${endpoint} does not answer like an S3 server`, hint);
+      "Check that --s3-endpoint or AWS_ENDPOINT_URL uses the S3 API port and the correct scheme (http or https).";
+    return failure("unusable", `unexpected response from ${endpoint}: not a valid S3 endpoint`, hint);
   }
   if (isTransient(error)) {
     return failure(
       "transient",
-      `the store is unavailable or too busy (${name}: ${message})`,
-      "Run the command again later.",
+      `the storage service is unavailable or overloaded (${name}: ${message})`,
+      "Try again later.",
     );
   }
-  const hint = "Check the bucket, the credentials, --s3-endpoint and the network.";
+  const hint = "Check the bucket name, the credentials, --s3-endpoint and the network connection.";
   return failure("other", `${name}: ${message?.replaceAll(server, endpoint)}`, hint);
 }
 
-const encryptionSetting = "--s3-encryption (`s3 encryption` in the agent's file)";
+const encryptionSetting = "--s3-encryption (`s3_encryption` in the configuration file)";
 
 /** A policy that demands a header gives the same answer as a missing permission. At most Amazon tells them apart. */
 function uploadHint({ message, upload }: Failure): string {
   const [, lacking = "s3:PutObject"] = /perform: (s3:\w+)/.exec(message) ?? [];
-  if (lacking !== "s3:PutObject") return `Allow this user ${lacking}.`;
+  if (lacking !== "s3:PutObject") return `Grant ${lacking} to this user.`;
   const demand = upload?.ServerSideEncryption
-    ? `another server-side encryption than ${upload.SSEKMSKeyId ?? upload.ServerSideEncryption}`
-    : "the header x-amz-server-side-encryption";
-  return `The bucket's policy may demand ${demand}. Then set ${encryptionSetting} to AES256 or a KMS key, as it demands. Otherwise allow this user ${lacking}.`;
+    ? `server-side encryption other than ${upload.SSEKMSKeyId ?? upload.ServerSideEncryption}`
+    : "the x-amz-server-side-encryption header";
+  return `If the bucket policy requires ${demand}, set ${encryptionSetting} to the required value (AES256 or a KMS key). Otherwise, grant ${lacking} to this user.`;
 }
 
 /** S3 servers send their errors as XML with a code. */

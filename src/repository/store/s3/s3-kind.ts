@@ -20,40 +20,40 @@ export const s3Kind: StoreKind<S3Settings> = {
   options: {
     s3Endpoint: {
       value: "url",
-      help: "URL of an S3 server other than Amazon's (default: $AWS_ENDPOINT_URL)",
-      targetHelp: "its S3 server",
-      key: { example: "https://minio.example.com", about: "An S3 server that is not Amazon's." },
+      help: "endpoint URL for S3-compatible storage (default: $AWS_ENDPOINT_URL)",
+      targetHelp: "S3 endpoint URL of the destination repository",
+      key: { example: "https://minio.example.com", about: "Endpoint URL for S3-compatible storage." },
       variables: ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"],
     },
     s3Addressing: {
       value: "path|virtual",
       check: { wanted: addressingForms, fits: isAddressing },
-      help: "whether the bucket is in the URL's path or host (default: $RELIGHT_S3_ADDRESSING, or path with an endpoint)",
-      targetHelp: "its addressing style",
+      help: "S3 addressing style (default: $RELIGHT_S3_ADDRESSING, or path if an endpoint is set)",
+      targetHelp: "S3 addressing style of the destination repository",
       key: {
         example: "virtual",
         about:
-          "`path` for host/bucket, `virtual` for bucket.host; default: `path` with an endpoint, otherwise `virtual`.",
+          "`path` (host/bucket) or `virtual` (bucket.host). Default: `path` if an endpoint is set, otherwise `virtual`.",
       },
       variables: ["RELIGHT_S3_ADDRESSING"],
     },
     s3Encryption: {
       value: "AES256|key",
       check: { wanted: encryptionForms, fits: (value) => encryptionOf(value) !== undefined },
-      help: "server-side encryption to ask for: AES256, aws:kms or a KMS key (default: $RELIGHT_S3_ENCRYPTION)",
-      targetHelp: "its server-side encryption",
+      help: "S3 server-side encryption: AES256, aws:kms or a KMS key (default: $RELIGHT_S3_ENCRYPTION)",
+      targetHelp: "S3 server-side encryption of the destination repository",
       key: {
         example: "AES256",
-        about: `Server-side encryption that each upload asks for: ${encryptionForms}.`,
+        about: `Server-side encryption for uploads: ${encryptionForms}.`,
       },
       variables: ["RELIGHT_S3_ENCRYPTION"],
     },
     s3Profile: {
       value: "name",
-      targetHelp: "AWS profile with its credentials (default: $AWS_PROFILE)",
+      targetHelp: "AWS profile for the destination repository (default: $AWS_PROFILE)",
       key: {
         example: "backups-dr",
-        about: "AWS profile with its credentials; default: $AWS_PROFILE.",
+        about: "AWS profile to use. Default: $AWS_PROFILE.",
         onlyForCopies: true,
       },
     },

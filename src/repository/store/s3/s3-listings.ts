@@ -18,8 +18,8 @@ export const isVersionId = (id: string | undefined): id is string => id !== unde
 const cutShort = (): RemoteFailure =>
   new RemoteFailure(
     "unusable",
-    "the server has cut a listing short, and does not say where it goes on",
-    "Upgrade the S3 server, or check the proxy before it.",
+    "the S3 server returned a truncated listing without a continuation token",
+    "Upgrade the S3 server, or check any proxy in front of it.",
   );
 
 export async function listObjects(

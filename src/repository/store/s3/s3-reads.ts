@@ -55,5 +55,5 @@ async function* whole(body: AsyncIterable<Uint8Array>, length: number | undefine
     bytes += part.length;
     yield part;
   }
-  if (bytes !== (length ?? bytes)) throw new TruncatedBody("the answer was cut short");
+  if (bytes !== (length ?? bytes)) throw new TruncatedBody("the response was truncated");
 }

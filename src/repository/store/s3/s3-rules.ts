@@ -46,7 +46,9 @@ async function readConfiguration({ sdk, send, Bucket }: S3Call): Promise<Pick<Bu
   } catch (error) {
     unlessDeclined(error);
     if (statusOf(error) === 404) return { rules: [] };
-    const hiddenBecause = isDenied(error) ? "that takes s3:GetLifecycleConfiguration" : "the server does not show them";
+    const hiddenBecause = isDenied(error)
+      ? "the s3:GetLifecycleConfiguration permission is required"
+      : "the server does not expose lifecycle rules";
     return { rules: [], hiddenBecause };
   }
 }

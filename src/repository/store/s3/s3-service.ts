@@ -59,7 +59,9 @@ export class S3Service implements RemoteService {
       return page;
     } catch (error) {
       if (isUnsupported(error) || isDenied(error)) this.#bucket.hidesVersions = true;
-      throw isUnsupported(error) ? new RemoteFailure("no versions", "the server lists no versions") : error;
+      throw isUnsupported(error)
+        ? new RemoteFailure("no versions", "the server does not support listing object versions")
+        : error;
     }
   }
 
@@ -94,7 +96,7 @@ export class S3Service implements RemoteService {
     await this.#bucket.brief.delete(this.#call(signal), key).catch((error: unknown) => {
       const { reason, message, hint } = this.failureOf(error);
       if (isKept(error)) {
-        const allow = "Allow this user s3:DeleteObject, or wait until the object's lock has ended.";
+        const allow = "Grant s3:DeleteObject to this user, or wait until the object lock expires.";
         const { name, message: words } = error as Error;
         throw new RemoteFailure("locked", `${name}: ${words}`, reason === "permission" ? allow : undefined);
       }
@@ -120,11 +122,11 @@ export class S3Service implements RemoteService {
 
   readonly locks: RemoteLocks = {
     rule: (_spareKey, signal) => lockRule(this.#call(signal)),
-    ruleHint: "Allow this user s3:GetBucketObjectLockConfiguration.",
+    ruleHint: "Grant s3:GetBucketObjectLockConfiguration to this user.",
     set: (object, lock, signal) => lockObject(this.#call(signal), object, lock),
-    setHint: "Allow this user s3:PutObjectRetention and s3:GetObjectRetention.",
+    setHint: "Grant s3:PutObjectRetention and s3:GetObjectRetention to this user.",
     refusals: ["permission"],
-    versionsHint: "Allow this user s3:ListBucketVersions and s3:GetObjectVersion.",
+    versionsHint: "Grant s3:ListBucketVersions and s3:GetObjectVersion to this user.",
     signs: async (key, spareKey, signal) => {
       const call = this.#call(signal);
       return await signsOfLocks(call, key, spareKey);
@@ -158,6 +160,6 @@ export class S3Service implements RemoteService {
 /** If the endpoint ends with the bucket's name, the server takes a listing for the read of an object. */
 function explainListing(error: unknown): never {
   if ((error as Error).name !== "NoSuchKey") throw error;
-  const hint = "If the endpoint ends with the bucket's name, leave that out of --s3-endpoint or AWS_ENDPOINT_URL.";
-  throw new RemoteFailure("unusable", "the server does not list the bucket (NoSuchKey)", hint, { cause: error });
+  const hint = "If --s3-endpoint or AWS_ENDPOINT_URL ends with the bucket name, remove the bucket name from the URL.";
+  throw new RemoteFailure("unusable", "failed to list the bucket (NoSuchKey)", hint, { cause: error });
 }

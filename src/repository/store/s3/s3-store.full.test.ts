@@ -105,7 +105,7 @@ describe("a store in an S3 bucket", () => {
     for (const name of names) await client.send(new PutObjectCommand({ Bucket, Key: `nats/${name}`, Body: "pay us" }));
     await story.restores();
     const { stdout } = await story.run(13, "verify --read-data");
-    assert.equal(stdout.match(/somebody put another version/g)?.length, names.length);
+    assert.equal(stdout.match(/object was overwritten/g)?.length, names.length);
     await server.lock(Bucket, 3);
     await story.run(0, "prune");
     for (const name of names) {

@@ -25,11 +25,11 @@ export function s3Store(typed: string, options: S3Options = {}): RemoteStore {
   const { address: url = typed, s3Endpoint: server } = respelled(typed) ?? {};
   const address = server ? url.replace("s3://", () => `s3:${server}/`) : url;
   const [, bucket, folder] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(url) ?? [];
-  if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
+  if (!bucket) throw new RelightError("USAGE", `invalid repository location ${address}: expected s3://bucket/prefix`);
   const endpoint = server ?? options.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
   if (endpoint && !/^https?:\/\//i.test(endpoint.trim())) {
     throw new RelightError("USAGE", "the S3 endpoint must be a URL, such as https://minio.example.com:9000", {
-      hint: "Begin it with https:// or http://, in --s3-endpoint, AWS_ENDPOINT_URL, or `s3 endpoint` in the agent's file.",
+      hint: "Add https:// or http:// to --s3-endpoint, AWS_ENDPOINT_URL, or `s3_endpoint` in the configuration file.",
     });
   }
   const settings = {
@@ -55,7 +55,7 @@ export function s3Store(typed: string, options: S3Options = {}): RemoteStore {
 function chosenEncryption(setting = process.env.RELIGHT_S3_ENCRYPTION): Encryption {
   const encryption = encryptionOf(setting || "none");
   if (encryption) return encryption;
-  throw new RelightError("USAGE", `the server-side encryption must be ${encryptionForms}`, {
-    hint: "Correct --s3-encryption or RELIGHT_S3_ENCRYPTION.",
+  throw new RelightError("USAGE", `S3 server-side encryption must be ${encryptionForms}`, {
+    hint: "Check --s3-encryption or RELIGHT_S3_ENCRYPTION.",
   });
 }

@@ -27,7 +27,7 @@ export class S3Writer {
       // Amazon refuses to say that an object is missing to a user who may list only a part of the bucket.
       return (await listObjects(call, { prefix: key, size: 1 })).objects[0]?.key === key;
     });
-    if (exists) throw new RemoteFailure("exists", "the object exists");
+    if (exists) throw new RemoteFailure("exists", "the object already exists");
   }
 
   /** Returns the new version, if the bucket keeps versions. `lock` takes the place of the bucket's default retention. */
