@@ -17,11 +17,14 @@ it("finds the account of a user on 2.9, which does not name users", async () => 
     resolveConnectionSettings({ server: server.url, user, password: "p", context: false }, {});
   const users = [{ label: "A", settings: () => as("A") }];
   await using _own = await openNamedAccount({}, { users }, { identity: "A", purpose: "restore" });
-  await assert.rejects(openNamedAccount({}, { users }, { identity: "B", purpose: "restore" }), /leads to account A/);
+  await assert.rejects(
+    openNamedAccount({}, { users }, { identity: "B", purpose: "restore" }),
+    /connected to account A/,
+  );
 
   const site = { base: as("sys"), credentialsCommand: `echo '{"user":"B","password":"p"}' #` };
   await using access = await connectSite({}, { system: as("sys"), users: [], site });
   await using session = await access.open("B", { purpose: "backup" });
   await (await session.dedicate()).close();
-  await assert.rejects(access.open("A", { purpose: "backup" }), /belong to the account B/);
+  await assert.rejects(access.open("A", { purpose: "backup" }), /belong to a different account \(B\)/);
 });

@@ -81,7 +81,10 @@ for (const version of testedVersions(["2.10"], "2.11", "2.15")) {
         };
         await connection.reconnect();
         await connection.closed();
-        await assert.rejects(session.api.streamNames(), { message: /next login has landed in /, hint: /callout/ });
+        await assert.rejects(session.api.streamNames(), {
+          message: /reconnected user was assigned to /,
+          hint: /callout/,
+        });
         await guest.flush();
         assert.deepEqual(heard, []);
       });
@@ -94,7 +97,7 @@ for (const version of testedVersions(["2.10"], "2.11", "2.15")) {
       place(amongGuests);
       await assert.rejects(session.dedicate(), {
         code: "NO_CREDENTIALS",
-        message: /GUESTS, and not in the account SHOP/,
+        message: /GUESTS instead of account SHOP/,
       });
     });
 
@@ -103,25 +106,25 @@ for (const version of testedVersions(["2.10"], "2.11", "2.15")) {
       place(inShop);
       await using _first = await users.open("bob", {});
       place(amongGuests);
-      await assert.rejects(users.open("bob", {}), { message: /GUESTS, and no longer in SHOP/, hint: /callout/ });
+      await assert.rejects(users.open("bob", {}), { message: /changed from SHOP to GUESTS/, hint: /callout/ });
       place(inShop);
       await using _later = await users.open("bob", {});
     });
 
     it("lets the system account bear witness for a user that may not ask, also after its own end", async () => {
       place({ ...amongGuests, permissions: silenced });
-      await assert.rejects(openShop("sys"), { message: /the account GUESTS/, hint: /callout/ });
+      await assert.rejects(openShop("sys"), { message: /different account \(GUESTS\)/, hint: /callout/ });
       place({ ...inShop, permissions: silenced });
       await using session = await openShop("sys");
       await (await session.dedicate()).close();
       place({ ...amongGuests, permissions: silenced });
-      await assert.rejects(session.dedicate(), { message: /landed in the account GUESTS/ });
+      await assert.rejects(session.dedicate(), { message: /assigned to account GUESTS/ });
     });
 
     it("takes no user for that of an account if nobody may ask", async () => {
       place({ ...amongGuests, permissions: silenced });
       // Newer servers name the account in their greeting.
-      const unproven = { message: version < "2.12" ? /does not tell/ : /account GUESTS/, hint: /callout/ };
+      const unproven = { message: version < "2.12" ? /cannot verify/ : /account \(GUESTS\)/, hint: /callout/ };
       await assert.rejects(openShop("blind"), unproven);
       const logins = { users: [{ label: "bob", settings: () => as("bob") }] };
       await assert.rejects(openNamedAccount({}, logins, { identity: "SHOP", purpose: "restore" }), unproven);

@@ -46,7 +46,7 @@ export class AccountGuard {
     if (landing.account !== undefined && this.landing.account === undefined) {
       this.landing = await findLanding(this.#connection, this.#search);
     }
-    const refusal = this.#judge(landing, "a further connection");
+    const refusal = this.#judge(landing, "an additional connection");
     if (refusal) throw refusal;
   }
 
@@ -64,7 +64,7 @@ export class AccountGuard {
     const login = loginOf(direct);
     const landing = await this.#find(direct, this.#search);
     if (direct.info === undefined || login !== loginOf(direct)) return;
-    const refusal = this.#judge(landing, "the user's next login");
+    const refusal = this.#judge(landing, "the reconnected user");
     if (refusal) return this.#gate.refuse(refusal);
     if (landing.account !== undefined) this.landing = landing;
     this.#gate.admit(login);
@@ -87,10 +87,10 @@ export class AccountGuard {
     const unnamed = [first, next].find(({ account }) => account === undefined);
     if (unnamed && !unnamed.mayHaveCallout && !this.#search.witness) return undefined;
     const place = ({ account }: Landing): string =>
-      account === undefined ? "an account that the server does not name" : `the account ${account}`;
-    return new RelightError("NO_CREDENTIALS", `${what} has landed in ${place(next)}, and not in ${place(first)}`, {
+      account === undefined ? "an unknown account" : `account ${account}`;
+    return new RelightError("NO_CREDENTIALS", `${what} was assigned to ${place(next)} instead of ${place(first)}`, {
       context: { reached: next.account },
-      hint: "If the servers have an auth callout, it must put this user into the same account each time.",
+      hint: "If the servers use auth callout, make sure that it always assigns this user to the same account.",
     });
   }
 }

@@ -37,13 +37,16 @@ describe("a consumer's configuration for another server", () => {
     assert.deepEqual(withFields(first, adapt(first, "2.11.17").fields), {});
     assert.deepEqual(withFields(first, adapt(first, "2.10.26").fields), {});
     assert.deepEqual(withFields({ priority_groups: ["g"] }, adapt({ priority_groups: ["g"] }, "2.12.8").fields), {});
-    assert.match(adapt({ ack_policy: "flow_control" }, "2.12.15").refusal ?? "", /does not know the ack policy/);
+    assert.match(
+      adapt({ ack_policy: "flow_control" }, "2.12.15").refusal ?? "",
+      /does not support the "flow_control" ack policy/,
+    );
     assert.equal(adapt({ ack_policy: "flow_control" }, "2.14.0").refusal, undefined);
   });
 
   it("is refused where filters overlap, up to 2.12.4", () => {
     const filters = { filter_subjects: ["a.*.c", "a.b.*"] };
-    assert.match(adapt(filters, "2.10.26").refusal ?? "", /filters that overlap/);
+    assert.match(adapt(filters, "2.10.26").refusal ?? "", /overlapping subject filters/);
     assert.equal(adapt(filters, "2.12.5").refusal, undefined);
     assert.equal(adapt({ filter_subjects: ["a.b", "a.c"] }, "2.10.26").refusal, undefined);
   });

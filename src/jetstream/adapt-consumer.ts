@@ -66,12 +66,12 @@ const rules: readonly ConsumerRule[] = [
     ([field, known]): ConsumerRule => ({
       broken: (config, { version }) =>
         !isNewerThanKnown(version) && isSet(config[field]) && !known.includes(String(config[field])),
-      text: (config, { version }) => `nats-server ${version.text} does not know the ${field} "${config[field]}"`,
+      text: (config, { version }) => `nats-server ${version.text} does not support ${field} "${config[field]}"`,
     }),
   ),
   {
     broken: ({ backoff }, home) => !before(home, 12) && list(backoff).some((step) => number(step) < 0),
-    text: (_, { version }) => `negative steps of backoff are left out, as nats-server ${version.text} refuses them`,
+    text: (_, { version }) => `negative backoff intervals are removed (not supported by nats-server ${version.text})`,
     instead: ({ backoff }) => {
       const steps = list(backoff).filter((step) => number(step) >= 0);
       return { backoff: steps.length > 0 ? steps : null };
@@ -79,19 +79,20 @@ const rules: readonly ConsumerRule[] = [
   },
   {
     broken: ({ ack_wait }, home) => !before(home, 12) && number(ack_wait) < 0,
-    text: (_, { version }) => `ack_wait has its default, as nats-server ${version.text} refuses a negative one`,
+    text: (_, { version }) => `ack_wait is reset to the default (nats-server ${version.text} rejects negative values)`,
     instead: () => ({ ack_wait: null }),
   },
   {
     broken: ({ deliver_policy, filter_subject }, home) =>
       before(home, 10) && deliver_policy === "last_per_subject" && !filter_subject,
-    text: (_, { version }) => `its filter is ">", as nats-server ${version.text} requires one for last_per_subject`,
+    text: (_, { version }) =>
+      `filter_subject is set to ">" (nats-server ${version.text} requires a filter for last_per_subject)`,
     instead: () => ({ filter_subject: ">" }),
   },
   {
     broken: ({ deliver_subject }, home) => !before(home, 15, 3) && reserved.test(String(deliver_subject)),
     text: ({ deliver_subject }, { version }) =>
-      `nats-server ${version.text} does not deliver to "${deliver_subject}", which it reserves for itself`,
+      `deliver subject "${deliver_subject}" is reserved in nats-server ${version.text}`,
   },
   {
     broken: (config, home) => {
@@ -99,7 +100,7 @@ const rules: readonly ConsumerRule[] = [
       return before(home, 10, 23) && steps > 0 && deliveries(config) !== -1 && deliveries(config) <= steps;
     },
     text: (_, { version }) =>
-      `backoff has fewer steps, as nats-server ${version.text} requires fewer steps than deliveries; it repeats the last step`,
+      `backoff is shortened, and its last interval repeats (nats-server ${version.text} requires fewer intervals than max_deliver)`,
     instead: (config) => {
       const steps = list(config.backoff).slice(0, deliveries(config) - 1);
       return steps.length > 0 ? { backoff: steps } : { backoff: null, ack_wait: list(config.backoff)[0] };
@@ -108,13 +109,13 @@ const rules: readonly ConsumerRule[] = [
   {
     broken: (config, home) => before(home, 10, 14) && list(config.backoff).length > 0 && deliveries(config) === -1,
     text: (_, { version }) =>
-      `max_deliver is ${unlimited}, as nats-server ${version.text} requires a number with backoff`,
+      `max_deliver is set to ${unlimited} (nats-server ${version.text} requires a limit when backoff is set)`,
     instead: () => ({ max_deliver: unlimited }),
   },
   {
     broken: ({ priority_policy }, home) => priority_policy === "prioritized" && !before(home, 11) && before(home, 12),
     text: (_, { version }) =>
-      `it has no priorities: nats-server ${version.text} does not know the policy "prioritized"`,
+      `priority settings are removed (nats-server ${version.text} does not support the "prioritized" policy)`,
     instead: () => ({ priority_policy: null, priority_groups: null, priority_timeout: null }),
   },
   {
@@ -122,12 +123,12 @@ const rules: readonly ConsumerRule[] = [
       !before(home, 12) &&
       !isSet(priority_policy) &&
       (list(priority_groups).length > 0 || number(priority_timeout) > 0),
-    text: () => "its priority groups are left out, as it has no priority policy",
+    text: () => "priority groups are removed because no priority policy is set",
     instead: () => ({ priority_groups: null, priority_timeout: null }),
   },
   {
     broken: ({ ack_policy }, home) => ack_policy === "flow_control" && before(home, 14),
-    text: (_, { version }) => `nats-server ${version.text} does not know the ack policy "flow_control"`,
+    text: (_, { version }) => `nats-server ${version.text} does not support the "flow_control" ack policy`,
   },
   {
     broken: ({ filter_subjects }, home) => {
@@ -135,12 +136,12 @@ const rules: readonly ConsumerRule[] = [
       const overlap = filters.some((one, at) => filters.slice(at + 1).some((other) => subjectsOverlap(one, other)));
       return !before(home, 10) && before(home, 12, 5) && overlap;
     },
-    text: (_, { version }) => `nats-server ${version.text} does not allow filters that overlap`,
+    text: (_, { version }) => `nats-server ${version.text} does not allow overlapping subject filters`,
   },
   {
     broken: (config, home) => number(config.max_ack_pending) > lowestLimit(home),
     text: (config, home) =>
-      `max_ack_pending is lowered from ${config.max_ack_pending} to ${lowestLimit(home)}, the most that is allowed`,
+      `max_ack_pending is reduced from ${config.max_ack_pending} to the allowed maximum of ${lowestLimit(home)}`,
     instead: (_, home) => ({ max_ack_pending: lowestLimit(home) }),
   },
   {
@@ -150,7 +151,8 @@ const rules: readonly ConsumerRule[] = [
       !isSet(ack_policy) &&
       number(max_ack_pending) === 0 &&
       number((home.stream.consumer_limits as Fields | undefined)?.max_ack_pending) > 0,
-    text: () => "max_ack_pending is -1: it acknowledges nothing, so the stream's limit cannot apply to it",
+    text: () =>
+      "max_ack_pending is set to -1 (the stream's limit does not apply to consumers without acknowledgements)",
     instead: () => ({ max_ack_pending: -1 }),
   },
   {
@@ -158,7 +160,7 @@ const rules: readonly ConsumerRule[] = [
       const most = number((stream.consumer_limits as Fields | undefined)?.inactive_threshold);
       return most > 0 && number(inactive_threshold) > most;
     },
-    text: () => "inactive_threshold is lowered to the most that the stream allows",
+    text: () => "inactive_threshold is reduced to the stream's limit",
     instead: (_, { stream }) => ({
       inactive_threshold: (stream.consumer_limits as Fields | undefined)?.inactive_threshold,
     }),
@@ -170,7 +172,7 @@ const rules: readonly ConsumerRule[] = [
       return number(num_replicas) > most || (asMany && number(num_replicas) > 0 && number(num_replicas) !== most);
     },
     text: ({ num_replicas }, { stream }) =>
-      `num_replicas is changed from ${num_replicas} to ${stream.num_replicas ?? 1}, as the stream has`,
+      `num_replicas is changed from ${num_replicas} to ${stream.num_replicas ?? 1} to match the stream`,
     instead: (_, { stream }) => ({ num_replicas: stream.num_replicas ?? 1 }),
   },
 ];
@@ -184,11 +186,11 @@ export function adaptConsumer(config: Fields, home: ConsumerHome): AdaptedConsum
     const filters = list(config.filter_subjects);
     if (field === "filter_subjects" && filters.length === 1) {
       fields.filter_subject = filters[0];
-      notes.push(`its one filter is in filter_subject: nats-server ${home.version.text} does not know ${field}`);
+      notes.push(`${field} is converted to filter_subject for nats-server ${home.version.text}`);
       continue;
     }
-    const all = field === "filter_subjects" ? ", so it delivers messages of every subject" : "";
-    notes.push(`${field} is left out: nats-server ${home.version.text} does not know it${all}`);
+    const all = field === "filter_subjects" ? ", so the consumer will receive all subjects" : "";
+    notes.push(`${field} is omitted (not supported by nats-server ${home.version.text})${all}`);
   }
   for (const { broken, text, instead } of rules) {
     const now = withFields(config, fields);

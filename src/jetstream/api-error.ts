@@ -13,7 +13,7 @@ export function apiError(subject: string, error: ApiErrorBody): RelightError {
   const description = error.description ?? `error ${error.code}`;
   switch (error.err_code) {
     case ApiErrorCode.streamNotFound:
-      return new RelightError("STREAM_NOT_FOUND", `stream "${subject.split(".").at(-1)}" was not found`, { context });
+      return new RelightError("STREAM_NOT_FOUND", `stream "${subject.split(".").at(-1)}" not found`, { context });
     case ApiErrorCode.streamOffline:
     case ApiErrorCode.streamOfflineReason:
     case ApiErrorCode.noQuorumOrUnavailable:
@@ -36,8 +36,8 @@ export function noResponders(subject: string, cause?: unknown): RelightError {
   const domain = parseApiDomain(subject);
   const hint =
     domain &&
-    `Check that the servers of domain "${domain}" are running and that their leaf connection is up, or correct ${Flag.jsDomain}.`;
-  return new RelightError("JETSTREAM_UNAVAILABLE", `nobody answers ${subject}`, {
+    `Check ${Flag.jsDomain}. Make sure that the servers in domain "${domain}" are running and their leaf node connection is up.`;
+  return new RelightError("JETSTREAM_UNAVAILABLE", `no responders available for ${subject}`, {
     cause,
     context: { subject },
     ...(hint && { hint }),
@@ -48,9 +48,9 @@ export function noResponders(subject: string, cause?: unknown): RelightError {
 export function requestError(subject: string, error: unknown, closed: boolean): RelightError {
   const options = { cause: error, context: { subject } };
   if (error instanceof RelightError) return error;
-  if (closed) return new RelightError("CONNECTION_LOST", `the connection was lost during ${subject}`, options);
+  if (closed) return new RelightError("CONNECTION_LOST", `connection lost during request to ${subject}`, options);
   if (error instanceof TimeoutError || (error instanceof Error && error.name === "TimeoutError")) {
-    return new RelightError("TIMEOUT", `${subject} was not answered in time`, options);
+    return new RelightError("TIMEOUT", `request to ${subject} timed out`, options);
   }
   if (error instanceof RequestError && error.isNoResponders()) {
     return noResponders(subject, error);
@@ -62,7 +62,7 @@ export function requestError(subject: string, error: unknown, closed: boolean): 
   if (/permissions? violation/i.test(`${text} ${cause}`)) {
     return new RelightError("PERMISSION_DENIED", text.includes(cause) ? text : `${text} ${cause}`, options);
   }
-  if (/timeout/i.test(text)) return new RelightError("TIMEOUT", `${subject} was not answered in time`, options);
+  if (/timeout/i.test(text)) return new RelightError("TIMEOUT", `request to ${subject} timed out`, options);
   return new RelightError("CONNECTION_LOST", `${subject}: ${text}`, options);
 }
 
@@ -70,7 +70,7 @@ export function requestError(subject: string, error: unknown, closed: boolean): 
 export function silentStream(stream: string, reason: string | undefined): RelightError {
   const why = reason === undefined ? "" : `: ${reason}`;
   const options = { context: { stream }, hint: hintFor({ description: reason ?? "" }) };
-  return new RelightError("STREAM_OFFLINE", `"${stream}" does not answer${why}`, options);
+  return new RelightError("STREAM_OFFLINE", `stream "${stream}" is not responding${why}`, options);
 }
 
 /** For `retry`: whether the server has answered with one of these `err_code`s. */

@@ -34,7 +34,7 @@ export function compareSettings(
     const fields = differingFields(comparedConsumer(was.config, a.config), comparedConsumer(is.config, b.config));
     const changes = describeFields(fields, was.config, is.config);
     const [from, to] = [was.ack_floor.stream_seq, is.ack_floor.stream_seq];
-    if (isReported(from, to)) changes.push(`acknowledged up to ${from} → ${to}`);
+    if (isReported(from, to)) changes.push(`ack floor ${from} → ${to}`);
     return changes.length === 0 ? [] : [`consumer "${name}": ${changes.join("; ")}`];
   });
   const fields = differingFields(comparedStream(a.config), comparedStream(b.config));

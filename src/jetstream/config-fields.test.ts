@@ -51,7 +51,7 @@ describe("the settings of a server that is newer than Relight", () => {
     for (const to of known) {
       assert.deepEqual(adapted(consumer, to), {
         config: { name: "c", metadata: { team: "a" } },
-        notes: [`next is left out: nats-server ${to.text} does not know it`],
+        notes: [`next is omitted (not supported by nats-server ${to.text})`],
         refusal: undefined,
       });
       assert.deepEqual(adapted({ metadata: { "_nats.req.level": "6" } }, to).config, {});
@@ -62,7 +62,7 @@ describe("the settings of a server that is newer than Relight", () => {
   it("make a known server refuse a consumer if they are policies", () => {
     for (const field of ["deliver_policy", "ack_policy", "replay_policy", "priority_policy"]) {
       for (const to of known)
-        assert.match(adapted({ [field]: "next" }, to).refusal ?? "", /does not know the .* "next"/);
+        assert.match(adapted({ [field]: "next" }, to).refusal ?? "", /does not support .* "next"/);
       for (const to of newer) assert.equal(adapted({ [field]: "next" }, to).refusal, undefined);
     }
   });

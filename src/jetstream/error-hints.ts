@@ -10,8 +10,8 @@ interface Hint {
 }
 
 const room =
-  `The server has no room for the stream. It reserves all of max_bytes at once: pass ${Flag.streamConfig} with a smaller max_bytes, ` +
-  "delete streams that you do not need, or raise max_file_store or max_memory_store of the server.";
+  `The server has insufficient storage for the stream, which reserves its full max_bytes. Lower max_bytes with ${Flag.streamConfig}, ` +
+  "delete unused streams, or raise the server's max_file_store or max_memory_store.";
 
 /**
  * What helps against errors that servers report. The first match counts. Source: nats-server `server/errors.json`,
@@ -21,12 +21,12 @@ const hints: readonly Hint[] = [
   {
     says: /required API level|unsupported|decoding error|config error/i,
     hint:
-      "Nothing is lost. A newer nats-server wrote it, and this version cannot read it. Run that version or a newer one on " +
-      "the servers that hold it.",
+      "No data is lost, but the data was written by a newer nats-server and this version cannot read it. " +
+      "Upgrade the affected servers to that version or later.",
   },
   {
     says: /unknown field/,
-    hint: `This server does not know that setting. Use a newer server, or pass ${Flag.streamConfig} with a configuration that lacks it.`,
+    hint: `The server does not support this setting. Upgrade the server, or pass ${Flag.streamConfig} with a configuration that omits the setting.`,
   },
   { codes: [Code.storageExceeded, Code.memoryExceeded, Code.insufficientResources], hint: room },
   { says: /insufficient (storage|memory)? ?resources/i, hint: room },
@@ -34,46 +34,46 @@ const hints: readonly Hint[] = [
     codes: [Code.accountResourcesExceeded],
     says: /resource limits exceeded for account/i,
     hint:
-      `The account has reached its JetStream limits. All of max_bytes counts: pass ${Flag.streamConfig} with a smaller max_bytes, or raise the ` +
+      `The account has reached its JetStream limits, and each stream reserves its full max_bytes. Lower max_bytes with ${Flag.streamConfig}, or raise the ` +
       "account's limits.",
   },
   {
     codes: [Code.streamsLimit],
-    hint: "The account has reached its limit of streams: delete a stream, or raise the limit.",
+    hint: "Delete a stream, or raise the account's stream limit.",
   },
   {
     codes: [Code.consumersLimit],
     says: /maximum consumers limit/i,
     hint:
-      "No more consumers are allowed: raise the limit of the account, or max_consumers of the stream. If neither has " +
-      "one, raise default_max_consumers in the server's jetstream limits.",
+      "Raise the account's consumer limit or the stream's max_consumers. If neither is " +
+      "set, raise default_max_consumers in the server's JetStream limits.",
   },
   {
     says: /filter subject is not a valid subset/i,
-    hint: "Restore the streams that this one copies from first, or restore to nats-server 2.10 or newer.",
+    hint: "Restore the origin streams first, or restore to nats-server 2.10 or later.",
   },
   // No client can ask a server for these limits, so a plan cannot check them.
   {
     says: /max ack pending exceeds/i,
-    hint: "Raise max_ack_pending in the server's jetstream limits, or in the limits of the account or stream.",
+    hint: "Raise max_ack_pending in the JetStream limits of the server, account or stream.",
   },
-  { says: /max request batch exceeds/i, hint: "Raise max_request_batch in the server's jetstream limits." },
+  { says: /max request batch exceeds/i, hint: "Raise max_request_batch in the server's JetStream limits." },
   {
     says: /duplicates window .* server limit/i,
-    hint: `Pass ${Flag.streamConfig} with a shorter duplicate_window, or raise duplicate_window in the server's jetstream limits.`,
+    hint: `Lower duplicate_window with ${Flag.streamConfig}, or raise duplicate_window in the server's JetStream limits.`,
   },
   {
     codes: [Code.maxBytesRequired],
-    hint: `The account requires max_bytes on every stream: pass ${Flag.streamConfig} with max_bytes.`,
+    hint: `The account requires max_bytes on every stream. Set max_bytes with ${Flag.streamConfig}.`,
   },
   {
     codes: [Code.consumerOffline, Code.consumerOfflineReason],
-    hint: "Start the servers that hold the consumer. If they will not come back, run relight cluster plan.",
+    hint: "Start the servers that host the consumer. If they are permanently lost, run relight cluster plan.",
   },
   {
     codes: [Code.noLimitsForReplicas],
     hint:
-      "The account has JetStream limits only for other numbers of replicas. Add a tier for this number, at least for a while " +
+      "The account has no JetStream tier for this replica count. Add a tier, at least temporarily " +
       "(nsc edit account --js-tier <replicas>), and run the command again.",
   },
 ];

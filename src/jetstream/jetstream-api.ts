@@ -110,7 +110,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   get serverVersion(): ServerVersion {
     const text = this.info?.version ?? "";
     const version = parseServerVersion(text);
-    if (!version) throw new RelightError("INTERNAL", `the server gives no usable version: "${text}"`);
+    if (!version) throw new RelightError("INTERNAL", `the server reported an invalid version: "${text}"`);
     return version;
   }
 
@@ -138,7 +138,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     try {
       parsed = JSON.parse(decoder.decode(data));
     } catch (error) {
-      throw new RelightError("API_ERROR", `${full} answered with something that is not JSON`, { cause: error });
+      throw new RelightError("API_ERROR", `invalid JSON in the response to ${full}`, { cause: error });
     }
     if (parsed.error) throw apiError(full, parsed.error);
     return parsed;
@@ -232,7 +232,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   async #ledStreamInfo(name: string): Promise<StreamInfo> {
     const info = await this.streamInfo(name);
     if (isLed(info)) return info;
-    throw new RelightError("STREAM_OFFLINE", "it has no leader, as too few of its replicas are up");
+    throw new RelightError("STREAM_OFFLINE", "the stream has no leader because too few replicas are online");
   }
 
   /** Returns all consumers of a stream that answer, and the names of the others. */

@@ -67,11 +67,11 @@ export const mayGetMessages = (api: ApiAddress, info: StreamInfo): boolean =>
 /** The error for a stream whose messages are not requested. Callers take a snapshot instead, where they can. */
 export function tooLargeForLink(stream: string, maxPayload: number, is: "is" | "may be"): RelightError {
   const message =
-    `a message of "${stream}" ${is} too large to read through a leaf connection ` +
-    `with a max_payload of ${groupDigits(maxPayload)} bytes`;
+    `a message in stream "${stream}" ${is} too large to read over a leaf node connection ` +
+    `(max_payload: ${groupDigits(maxPayload)} bytes)`;
   return new RelightError("SNAPSHOT_UNSUPPORTED", message, {
     context: { stream, maxPayload },
-    hint: "Connect to a server of the cluster that has the stream.",
+    hint: "Connect directly to the cluster that hosts the stream.",
   });
 }
 

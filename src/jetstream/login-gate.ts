@@ -97,9 +97,10 @@ export class LoginGate {
   async #throwRefusal(subject: string): Promise<void> {
     const cause = await this.#connection.closed();
     const isRefused = cause instanceof Error && /authori[sz]ation|authentication/i.test(cause.message);
-    const why = this.#refusal?.message ?? (isRefused && `the server refuses the user now (${cause.message})`);
+    const why =
+      this.#refusal?.message ?? (isRefused && `the server no longer accepts the credentials (${cause.message})`);
     if (!why) return;
-    const hint = this.#refusal?.hint ?? "Check whether the user or its account has expired, or was revoked or deleted.";
+    const hint = this.#refusal?.hint ?? "Check whether the user or account has expired, been revoked or been deleted.";
     const options = { cause: this.#refusal ?? cause, hint, context: { subject } };
     throw new RelightError("CONNECTION_LOST", `the connection was closed: ${why}`, options);
   }

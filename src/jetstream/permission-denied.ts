@@ -25,9 +25,9 @@ export function permissionDenied(refused: RefusedSubject, options: RelightErrorO
   const [family] = families.exec(subject) ?? [];
   const permission = family === undefined ? subject : `${family}>`;
   const inbox =
-    operation === "subscribe" ? `, or pass ${Flag.inboxPrefix} with the prefix of inboxes that it may listen to` : "";
-  return new RelightError("PERMISSION_DENIED", `this user may not ${operation} to "${subject}"`, {
-    hint: `Allow it to ${operation} to "${permission}"${inbox}. What each command needs: docs/permissions.md.`,
+    operation === "subscribe" ? `, or set ${Flag.inboxPrefix} to an inbox prefix that the user is allowed to use` : "";
+  return new RelightError("PERMISSION_DENIED", `permission denied: the user cannot ${operation} to "${subject}"`, {
+    hint: `Allow the user to ${operation} to "${permission}"${inbox}. See docs/permissions.md for the required permissions.`,
     ...options,
     context: { ...options.context, ...refused, permission },
   });

@@ -62,7 +62,7 @@ export const isTemporary = ({ stream }: { readonly stream: string }): boolean =>
 export function leftoverText({ name, of, kind }: RestoreLeftover): string {
   const what =
     kind === "half-made"
-      ? `"${name}" is half-made: its restore was killed or is still running`
-      : `"${name}" is a temporary stream of a restore of "${of}" that was killed or is still running`;
-  return `${what}; if no restore is running, remove it: ${shellCommand`nats stream rm ${name} --force`}`;
+      ? `stream "${name}" is incomplete because its restore was interrupted or is still running`
+      : `"${name}" is a temporary stream from an interrupted or running restore of "${of}"`;
+  return `${what}. If no restore is running, delete the stream: ${shellCommand`nats stream rm ${name} --force`}`;
 }

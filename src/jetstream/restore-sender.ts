@@ -86,7 +86,7 @@ export class RestoreSender {
     options.signal?.addEventListener("abort", this.#onAbort, { once: true });
     connection.closed().then((reason) => {
       if (this.#closed) return;
-      const message = `the connection was lost during the restore of "${options.config.name}"; whether the stream exists now is unknown`;
+      const message = `connection lost while restoring "${options.config.name}"; the stream may or may not have been created`;
       this.#fail(new RelightError("CONNECTION_LOST", message, { cause: reason ?? undefined }));
     });
   }
@@ -96,7 +96,7 @@ export class RestoreSender {
     // chunk is lost, the second must not be taken for it.
     const room = (): boolean =>
       this.#answered === 0 ? this.#sent === 0 : this.#sent - this.#answered < this.#inFlight;
-    await this.#until(room, this.#idleMs, "to take the data");
+    await this.#until(room, this.#idleMs, "to accept data");
     if (this.#sent === 0) this.#first = chunk;
     this.#sizes.push(chunk.length);
     this.#connection.publish(this.#subject, chunk, { reply: `${this.#inbox}.${this.#sent++}` });
@@ -104,7 +104,7 @@ export class RestoreSender {
 
   /** Waits until every chunk is acknowledged. */
   drained(): Promise<void> {
-    return this.#until(() => this.#answered === this.#sent, this.#idleMs, "to take the data");
+    return this.#until(() => this.#answered === this.#sent, this.#idleMs, "to accept data");
   }
 
   /** Marks the end of the archive, and waits for the stream. */
@@ -136,10 +136,9 @@ export class RestoreSender {
         clock.after(50, () => this.#sendFirstAgain(first));
         return;
       }
-      const early =
-        "the server stopped receiving: it does so after 5 s without data, or when it cannot use the archive";
+      const early = "the server stopped accepting data (it received nothing for 5 s, or rejected the archive)";
       this.#fail(
-        new RelightError("RESTORE_FAILED", `restore of "${name}": ${early}`, {
+        new RelightError("RESTORE_FAILED", `failed to restore "${name}": ${early}`, {
           context: { stream: name, noReceiver: true },
         }),
       );
@@ -151,7 +150,11 @@ export class RestoreSender {
       try {
         answer = JSON.parse(Buffer.from(message.data).toString("utf8")) as FinalAnswer;
       } catch (error) {
-        this.#fail(new RelightError("RESTORE_FAILED", `"${name}": the server's answer is not JSON`, { cause: error }));
+        this.#fail(
+          new RelightError("RESTORE_FAILED", `failed to restore "${name}": invalid JSON in the server response`, {
+            cause: error,
+          }),
+        );
         return;
       }
       if (isFinal) this.#final = answer;
@@ -187,7 +190,7 @@ export class RestoreSender {
       const late = await woken.promise;
       if (late && this.#answered === answeredBefore && !condition() && this.#error === undefined) {
         const seconds = Math.round(timeoutMs / 1000);
-        const message = `restore of "${this.#options.config.name}": the server took more than ${seconds} s ${what}`;
+        const message = `restore of "${this.#options.config.name}" timed out after waiting ${seconds} s for the server ${what}`;
         throw new RelightError("TIMEOUT", message, { context: { stream: this.#options.config.name } });
       }
     }
@@ -214,12 +217,14 @@ export function restoreError(config: StreamConfig, error: ApiErrorBody): Relight
   }
   const code = error.err_code === undefined ? "" : ` (${error.err_code})`;
   const description = error.description ?? `error ${error.code}`;
-  const message = `restore of "${stream}": ${description}${code}${reservedBytes(config, error.err_code)}`;
+  const message = `failed to restore "${stream}": ${description}${code}${reservedBytes(config, error.err_code)}`;
   return new RelightError("RESTORE_FAILED", message, { context, hint: hintFor(error) });
 }
 
 /** Names the space that an empty stream reserves, if that is why there is no room. */
 export function reservedBytes({ max_bytes: bytes = -1 }: StreamConfig, errCode: unknown): string {
   const full = [ApiErrorCode.storageExceeded, ApiErrorCode.memoryExceeded, ApiErrorCode.accountResourcesExceeded];
-  return bytes > 0 && full.some((code) => code === errCode) ? `; it reserves max_bytes: ${groupDigits(bytes)}` : "";
+  return bytes > 0 && full.some((code) => code === errCode)
+    ? `; the stream reserves ${groupDigits(bytes)} bytes (max_bytes)`
+    : "";
 }

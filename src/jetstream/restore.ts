@@ -123,11 +123,11 @@ async function requestRestore(context: Context, api: JetStreamApi<Wire>, config:
 
 /** Only the server that the cluster prefers expects the archive. Without it, the others create the stream and say so. */
 const misplaced = (stream: string): RelightError =>
-  new RelightError("RESTORE_FAILED", `the cluster gave the restore of "${stream}" to a server that is down`, {
+  new RelightError("RESTORE_FAILED", `the cluster assigned the restore of "${stream}" to an offline server`, {
     context: { stream, isMisplaced: true },
     hint: misplacedHint,
   });
-const misplacedHint = "Run the command again. relight cluster status names the servers that are down.";
+const misplacedHint = "Run the command again. To list offline servers, run relight cluster status.";
 
 /** Deletes the name that our stalled request has taken. Returns false if that fails, or if a stream has the name. */
 async function freeName(context: Context, api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
@@ -164,7 +164,7 @@ function refused(config: StreamConfig, error: unknown): unknown {
   }
   return new RelightError(
     "RESTORE_FAILED",
-    `the server refused to restore "${stream}": ${error.message}${reservedBytes(config, errCode)}`,
+    `the server rejected the restore of "${stream}": ${error.message}${reservedBytes(config, errCode)}`,
     {
       cause: error,
       context: { ...error.context, stream },
@@ -181,15 +181,15 @@ function noPeersHint({ placement, num_replicas = 1 }: StreamConfig): string {
   const { cluster, tags = [] } = placement ?? {};
   const constraints = [
     ...(cluster ? [`cluster ${cluster}`] : []),
-    ...(tags.length > 0 ? [`the ${tags.length === 1 ? "tag" : "tags"} ${tags.join(", ")}`] : []),
+    ...(tags.length > 0 ? [`${tags.length === 1 ? "tag" : "tags"} ${tags.join(", ")}`] : []),
   ];
-  const sentences = ["No running server can hold the stream."];
+  const sentences = ["No running server can host the stream."];
   if (constraints.length > 0) {
     sentences.push(
-      `Its placement requires ${constraints.join(" and ")}.`,
-      `Pass ${Flag.dropPlacement} to ignore the backup's tags and cluster, or set others with ${Flag.tag} or ${Flag.cluster}.`,
+      `The stream's placement requires ${constraints.join(" and ")}.`,
+      `Pass ${Flag.dropPlacement} to ignore the placement in the backup, or override it with ${Flag.tag} or ${Flag.cluster}.`,
     );
   }
-  if (num_replicas > 1) sentences.push(`Pass ${Flag.replicas} to restore fewer than ${num_replicas} replicas.`);
+  if (num_replicas > 1) sentences.push(`Pass ${Flag.replicas} to restore with fewer than ${num_replicas} replicas.`);
   return [...sentences, "Check the servers and their storage with: relight cluster status"].join(" ");
 }

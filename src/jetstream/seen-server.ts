@@ -90,7 +90,7 @@ export const areRivals = (some: Servers, others: Servers): boolean =>
 
 /** "cluster east at 10.0.0.1:4222". Pure. */
 export function serversText([first]: Servers): string {
-  if (first === undefined) return "no known server";
+  if (first === undefined) return "an unknown server";
   const { cluster, name, addresses } = first;
   const what = cluster && cluster !== name ? `cluster ${cluster}` : name ? `server ${name}` : "the server";
   return addresses.length > 0 ? `${what} at ${addresses.at(-1)}` : what;

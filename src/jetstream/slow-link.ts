@@ -37,7 +37,7 @@ export function requestOverLink<Answer>(
   return new Promise((resolve, reject) => {
     const answer = send(longestMs);
     const giveUp = (): void =>
-      reject(new RelightError("TIMEOUT", `${subject} was not answered in time`, { context: { subject } }));
+      reject(new RelightError("TIMEOUT", `request to ${subject} timed out`, { context: { subject } }));
     // An answer that arrives together with that of the ping needs a moment to resolve its promise.
     const cancel = systemClock.after(timeoutMs, () => void drained(api.connection).then(() => setImmediate(giveUp)));
     void answer.then(resolve, reject).then(cancel);

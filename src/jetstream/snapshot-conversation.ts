@@ -83,7 +83,7 @@ export class SnapshotConversation {
     options.signal?.addEventListener("abort", this.#onAbort, { once: true });
     connection.closed().then((reason) => {
       this.stop(
-        new RelightError("CONNECTION_LOST", `the connection was lost during the snapshot of "${stream}"`, {
+        new RelightError("CONNECTION_LOST", `connection lost during the snapshot of "${stream}"`, {
           cause: reason ?? undefined,
           context: { stream, bytes: this.#bytes },
         }),
@@ -107,8 +107,8 @@ export class SnapshotConversation {
 
   #stalled(): void {
     const message =
-      `the server sent nothing for ${Math.round(this.#idleMs / 1000)} s in the middle of the snapshot of ` +
-      `"${this.#stream}" (${this.#bytes} bytes had arrived)`;
+      `the snapshot of "${this.#stream}" stalled after ${this.#bytes} bytes: ` +
+      `no data received for ${Math.round(this.#idleMs / 1000)} s`;
     const context = { stream: this.#stream, bytes: this.#bytes, idleTimeoutMs: this.#idleMs };
     this.stop(new RelightError("SNAPSHOT_STALLED", message, { context }));
   }
@@ -143,11 +143,13 @@ export class SnapshotConversation {
     const description = message.headers?.description ?? "";
     const context = { stream: this.#stream, bytes: this.#bytes, status, description };
     if (status === 408) {
-      this.stop(new RelightError("SNAPSHOT_STALLED", `the server gave up: 408 ${description}`, { context }));
+      this.stop(
+        new RelightError("SNAPSHOT_STALLED", `the server aborted the snapshot: 408 ${description}`, { context }),
+      );
       return;
     }
     if (status >= 400 && description !== "") {
-      this.stop(new RelightError("SNAPSHOT_FAILED", `the server ended the snapshot: ${description}`, { context }));
+      this.stop(new RelightError("SNAPSHOT_FAILED", `the server aborted the snapshot: ${description}`, { context }));
       return;
     }
     // Versions 2.12.5 to 2.14 send a 500 without a description after complete archives, so the archive decides.

@@ -123,22 +123,26 @@ function snapshotRequestError(stream: string, error: unknown): unknown {
   if (error.code === "TIMEOUT") {
     return new RelightError(
       "STREAM_OFFLINE",
-      `nobody answered the snapshot request for "${stream}": only the stream's leader answers it, and there seems to be none`,
+      `the snapshot request for "${stream}" timed out; the stream may have no leader`,
       { cause: error, context },
     );
   }
   if (error.code !== "API_ERROR") return error;
   if (/no impl/i.test(error.message)) {
-    return new RelightError("SNAPSHOT_UNSUPPORTED", `"${stream}" is kept in memory: ${error.message}`, {
+    return new RelightError("SNAPSHOT_UNSUPPORTED", `cannot snapshot memory stream "${stream}": ${error.message}`, {
       cause: error,
       context,
     });
   }
-  return new RelightError("SNAPSHOT_FAILED", `the server refused a snapshot of "${stream}": ${error.message}`, {
-    cause: error,
-    context,
-    hint: /in progress|10064/.test(error.message)
-      ? "Servers before 2.15 make one snapshot of a stream at a time: wait until the other one has ended."
-      : undefined,
-  });
+  return new RelightError(
+    "SNAPSHOT_FAILED",
+    `the server rejected the snapshot request for "${stream}": ${error.message}`,
+    {
+      cause: error,
+      context,
+      hint: /in progress|10064/.test(error.message)
+        ? "Wait for the running snapshot to finish. Before 2.15, nats-server allows only one snapshot per stream at a time."
+        : undefined,
+    },
+  );
 }

@@ -52,9 +52,9 @@ export class StreamLock implements Disposable {
     const wanted = streams.filter((stream) => stream !== serverTurn && !this.#streams.has(stream));
     const taken = wanted.find((stream) => this.#isTaken(stream));
     if (taken === undefined) return await this.#claim(wanted);
-    throw new RelightError("LOCKED", `another process is restoring "${taken}" right now; nothing was changed`, {
+    throw new RelightError("LOCKED", `another process is already restoring "${taken}"; no changes were made`, {
       context: { stream: taken },
-      hint: "Let it finish. If it is killed, run this command again.",
+      hint: "Wait for the other restore to finish. If it is interrupted, run this command again.",
     });
   }
 

@@ -103,18 +103,18 @@ async function mayRunEarlierRelease({ connection, inboxPrefix = "_INBOX" }: JetS
 }
 
 const causes: Readonly<Record<UnfinishedRestore["run"], string>> = {
-  killed: ", because a restore was killed",
-  running: " while a restore is changing it",
-  unknown: ", because a restore was killed or is still running",
+  killed: " because a restore was interrupted",
+  running: " while a restore is in progress",
+  unknown: " because a restore was interrupted or is still running",
 };
 
 /** Says what is the matter with the stream. For a leftover, it ends with what to do. Pure. */
 export function unfinishedText({ name, of, kind, run }: Unfinished): string {
-  if (kind === "blocked") return `it takes no messages${causes[run]}`;
-  if (kind === "held") return `its workers get no messages${causes[run]}`;
-  return run === "running" ? "a restore is working with it" : leftoverText({ name, of, kind });
+  if (kind === "blocked") return `the stream rejects publishes${causes[run]}`;
+  if (kind === "held") return `the stream's consumers receive no messages${causes[run]}`;
+  return run === "running" ? "the stream is in use by a running restore" : leftoverText({ name, of, kind });
 }
 
 /** How to finish the restore of a blocked stream. The server does not know its backup. `stream` may name its account. */
 export const finishHint = (stream: string): string =>
-  `Run the killed command again. If it was a merge from a repository, this finishes it too: ${shellCommand`relight undo ${stream}`}`;
+  `Rerun the interrupted command. An interrupted merge from a repository can also be completed with: ${shellCommand`relight undo ${stream}`}`;

@@ -19,7 +19,7 @@ export async function untilLed<Answer extends { readonly info: StreamInfo | unde
   const askOnce = async (): Promise<Answer> => {
     const answer = await ask();
     if (!answer.info || isLed(answer.info)) return answer;
-    unled = silentStream(stream, "it has no leader");
+    unled = silentStream(stream, "no leader elected");
     throw unled;
   };
   return await retry(context, patience, askOnce, (error) => error === unled || isPassing(error));

@@ -79,8 +79,8 @@ export class AccountNames {
     const [id = account, ...others] = this.#ids.get(account) ?? [];
     if (others.length === 0) return accountIdentity(id, domain);
     const choices = [id, ...others].map((one) => shellCommand`${this.nameOf(accountIdentity(one, domain))}`);
-    throw new RelightError("USAGE", `several accounts have the name ${account}`, {
-      hint: `Name one of them: ${choices.join(" or ")}`,
+    throw new RelightError("USAGE", `multiple accounts are named ${account}`, {
+      hint: `Specify the account as ${choices.join(" or ")}`,
     });
   }
 

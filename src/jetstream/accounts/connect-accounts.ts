@@ -20,7 +20,7 @@ export async function connectSite(
   { signal, clock }: Context,
   { users, system, site, told }: Logins,
 ): Promise<SiteAccess> {
-  if (!system || !site) throw new RelightError("INTERNAL", "a site needs a user of the system account");
+  if (!system || !site) throw new RelightError("INTERNAL", "site access requires a system account user");
   // Loaded only here, because most commands work in one account and should start quickly.
   const { SiteAccess } = await import("./site-access.ts");
   return await SiteAccess.connect(
@@ -45,7 +45,7 @@ export async function openNamedAccount(
   }
   const session = await logIn(context, { settings: user.settings(), identity }).catch((error: unknown) => {
     if (!isRelightError(error, "NO_CREDENTIALS") || error.context.reached === undefined) throw error;
-    const message = `the connection leads to account ${error.context.reached}, and not to ${identity}`;
+    const message = `connected to account ${error.context.reached}, but expected ${identity}`;
     throw new RelightError("USAGE", message, { hint: error.hint });
   });
   return withSystemAccount(session, systemLoginOf(logins));

@@ -34,14 +34,15 @@ export async function runCredentialsCommand(
     return { kind: "jwt", jwt: sourced(jwt), seed: seed === undefined ? undefined : sourced(seed) };
   if (seed !== undefined) return { kind: "nkey", file: sourced(`data:;base64,${btoa(seed)}`) };
   const { user, password } = jsonIn<{ user?: unknown; password?: unknown } | null>(output) ?? {};
-  if (typeof user !== "string" || typeof password !== "string") throw commandFailed("printed no credentials");
+  if (typeof user !== "string" || typeof password !== "string") throw commandFailed("did not print any credentials");
   return { kind: "user", user: sourced(user), password: sourced(password) };
 }
 
 function outputOf(context: Context, command: string, { id, name, purpose }: CredentialsRequest): Promise<string> {
   const isWindows = process.platform === "win32";
   // cmd.exe puts a variable into its text before it reads that.
-  if (isWindows && /["\r\n]/.test(id + name)) throw commandFailed("cannot be given a name with quotes on Windows");
+  if (isWindows && /["\r\n]/.test(id + name))
+    throw commandFailed("does not support account names that contain quotes on Windows");
   const account = isWindows ? '"%RELIGHT_ACCOUNT%"' : '"$1"';
   const line = /\$\{?[1@]|RELIGHT_ACCOUNT/.test(command) ? command : `${command} ${account}`;
   const env = { ...process.env, RELIGHT_ACCOUNT: id, RELIGHT_ACCOUNT_NAME: name, RELIGHT_PURPOSE: purpose };
@@ -56,18 +57,22 @@ function outputOf(context: Context, command: string, { id, name, purpose }: Cred
   };
   const cancel = (): void => giveUp("was cancelled");
   context.signal?.addEventListener("abort", cancel, { once: true });
-  const cancelTimer = clockOf(context).after(longestMs, () => giveUp("did not end within a minute"));
+  const cancelTimer = clockOf(context).after(longestMs, () => giveUp("timed out after 1 minute"));
   for (const pipe of ["stdout", "stderr"] as const) {
     child[pipe]?.setEncoding("utf8").on("data", (text: string) => {
       printed[pipe] += text;
       if (printed[pipe].length > mostBytes) giveUp("printed more than 1 MiB");
     });
   }
-  child.on("error", (error) => reject(commandFailed(`cannot be started: ${error.message}`)));
+  child.on("error", (error) => reject(commandFailed(`failed to start: ${error.message}`)));
   child.on("close", (code, signal) => {
     if (code === 0) return resolve(printed.stdout);
     const said = withoutTokens(printed.stderr.trim().split("\n").at(-1) ?? "", command).slice(0, 200);
-    reject(commandFailed(`ended with ${code ?? signal}${said && `: ${said}`}`));
+    reject(
+      commandFailed(
+        `${code === null ? `was terminated by ${signal}` : `exited with code ${code}`}${said && `: ${said}`}`,
+      ),
+    );
   });
   return promise.finally(() => {
     cancelTimer();
@@ -86,5 +91,5 @@ function withoutTokens(said: string, command: string): string {
 
 export const commandFailed = (why: string): RelightError =>
   new RelightError("CREDENTIALS_INVALID", `the credentials command ${why}`, {
-    hint: 'It must print a credentials file, the seed of a user, or {"user": "...", "password": "..."}.',
+    hint: 'Make sure that the command prints a credentials file, a user seed, or {"user": "...", "password": "..."}.',
   });

@@ -51,9 +51,9 @@ export class GivenUsers implements AccountAccess {
     const home = this.#homes.get(key) ?? landed;
     this.#homes.set(key, home);
     if (home === landed) return;
-    throw new RelightError("NO_CREDENTIALS", `the user now lands in the account ${landed}, and no longer in ${home}`, {
+    throw new RelightError("NO_CREDENTIALS", `the user's account changed from ${home} to ${landed}`, {
       context: { reached: landed },
-      hint: "If the servers have an auth callout, check where it puts this user. If the change is meant, start Relight again.",
+      hint: "If the servers use auth callout, check which account it assigns to this user. If the change is intended, restart Relight.",
     });
   }
 

@@ -50,7 +50,7 @@ export async function findLoadFailures(
       timeoutMs: api.timeoutMs,
     };
     const account = (await connectedAs(api)).account ?? (await accountSeenBySystem(link, api.connection));
-    if (account === undefined) throw new RelightError("API_ERROR", "the server does not report the user's account");
+    if (account === undefined) throw new RelightError("API_ERROR", "the server did not report the user's account");
     const stream = names.length === 1 ? names[0] : undefined;
     const { server, report } = await requestHealth(link, api, { details: true, account, stream });
     return { ...parseLoadFailures(report, account, names), location: { server, account } };
@@ -79,7 +79,7 @@ export function parseLoadFailures(report: HealthReport, account: string, names: 
 }
 
 export function failedToLoad({ server, account, stream }: StreamLocation & { readonly stream: string }): RelightError {
-  const message = `stream "${stream}" failed to load; its files are still on the server's disk`;
+  const message = `the server failed to load stream "${stream}", but the stream's files are still on disk`;
   const context = { stream, account, server };
   return new RelightError("STREAM_NOT_LOADED", message, { context, hint: loadFailureHint([context]) });
 }

@@ -52,21 +52,25 @@ async function requireAccount({ api }: Session, identity: string): Promise<void>
   const { account, domain } = splitIdentity(identity);
   const landed = landingOf(api.connection)?.account;
   if (landed === undefined) {
-    throw new RelightError("NO_CREDENTIALS", "the server does not tell which account the user has landed in", {
+    throw new RelightError("NO_CREDENTIALS", "cannot verify which account the user is connected to", {
       context: { isUnproven: true },
-      hint: `Allow the user to publish to ${mayHaveCallout(api) ? "$SYS.REQ.USER.INFO" : "$SYS.REQ.ACCOUNT.PING.STATZ"}. Relight does not go by the credentials, because they may be mixed up, or an auth callout may choose another account.`,
+      hint: `Grant the user publish permission on ${mayHaveCallout(api) ? "$SYS.REQ.USER.INFO" : "$SYS.REQ.ACCOUNT.PING.STATZ"}. Relight confirms the account with the server, because credentials can be mixed up and auth callout can assign a different account.`,
     });
   }
   const reached = accountIdentity(landed, splitIdentity(named).domain);
   if (reached === identity) return;
   const context = { reached };
   if (landed === account) {
-    const where = domain === null ? "in no domain" : `in the domain ${domain}`;
-    throw new RelightError("NO_CREDENTIALS", `its streams are ${where}, which this server does not reach`, { context });
+    const where = domain === null ? "outside any JetStream domain" : `in JetStream domain ${domain}`;
+    throw new RelightError(
+      "NO_CREDENTIALS",
+      `the account's streams are ${where} and cannot be reached from this server`,
+      { context },
+    );
   }
-  throw new RelightError("NO_CREDENTIALS", `its credentials belong to the account ${landed}`, {
+  throw new RelightError("NO_CREDENTIALS", `the credentials belong to a different account (${landed})`, {
     context,
-    hint: "Check the credentials. If the servers have an auth callout, it decides which account a user lands in.",
+    hint: "Check the credentials. If the servers use auth callout, check which account it assigns to this user.",
   });
 }
 
@@ -81,7 +85,7 @@ export async function logInAsSystem(
     async (to) => (await connectGuarded(to, { signal })).connection,
   ).catch((error: unknown) => {
     const hint = `Check ${Flag.systemCreds}, ${Flag.systemNkey}, ${Flag.systemUser} and ${Flag.systemPassword}, or ${Flag.systemContext}.`;
-    throw namingUser(error, "the system account's user", hint);
+    throw namingUser(error, "system account user", hint);
   });
 }
 
@@ -89,5 +93,5 @@ export async function logInAsSystem(
 export function namingUser(error: unknown, user: string, hint: string): unknown {
   if (!isRelightError(error, "AUTH_FAILED")) return error;
   const { message, context } = error;
-  return new RelightError("AUTH_FAILED", `${user} is ${message}`, { cause: error, context, hint });
+  return new RelightError("AUTH_FAILED", `${user}: ${message}`, { cause: error, context, hint });
 }

@@ -58,7 +58,7 @@ describe("the accounts of given users", () => {
   it("are never taken for another account or domain", async () => {
     const open = (identity: string) => openNamedAccount({}, { users: [user("A")] }, { identity, purpose: "restore" });
     await using _own = await open("A");
-    await assert.rejects(open("B"), { code: "USAGE", message: "the connection leads to account A, and not to B" });
+    await assert.rejects(open("B"), { code: "USAGE", message: "connected to account A, but expected B" });
     await assert.rejects(open("A@hub"), { code: "USAGE" });
   });
 });

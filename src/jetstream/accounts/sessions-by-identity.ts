@@ -43,7 +43,7 @@ export class SessionsByIdentity implements AsyncDisposable {
         if (!isRelightError(error) || error.code === "CANCELLED") throw error;
       }
     }
-    throw new RelightError("NO_CREDENTIALS", `no user of its account was given with ${Flag.accountContext}`);
+    throw new RelightError("NO_CREDENTIALS", `no user was specified for this account with ${Flag.accountContext}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

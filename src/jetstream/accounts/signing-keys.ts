@@ -22,7 +22,7 @@ const largestFile = 1024 * 1024;
  * mounts secrets with them. Throws CREDENTIALS_INVALID if the directory itself cannot be read.
  */
 export async function findSigningKeys(directory: string): Promise<SigningKeys> {
-  requirePath(directory, "CREDENTIALS_INVALID", "the directory of signing keys");
+  requirePath(directory, "CREDENTIALS_INVALID", "the signing keys directory");
   const keys = new Map<string, KeyPair>();
   const unreadable: string[] = [];
   let hasPostQuantum = false;
@@ -50,8 +50,8 @@ export async function findSigningKeys(directory: string): Promise<SigningKeys> {
   };
   await visit(directory).catch((error: NodeJS.ErrnoException) => {
     const reason = error.code === "ENOENT" ? "does not exist" : `cannot be read (${error.code})`;
-    throw new RelightError("CREDENTIALS_INVALID", `the directory of signing keys ${directory} ${reason}`, {
-      hint: "Name the directory that has the accounts' seeds. That of nsc is ~/.local/share/nats/nsc/keys.",
+    throw new RelightError("CREDENTIALS_INVALID", `signing keys directory ${directory} ${reason}`, {
+      hint: "Specify the directory that contains the account seeds. The nsc default is ~/.local/share/nats/nsc/keys.",
     });
   });
   return { keys, hasPostQuantum, unreadable };

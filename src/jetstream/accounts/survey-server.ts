@@ -114,7 +114,7 @@ async function listStreams(link: SystemLink, id: string, loaded: readonly string
     total = Math.min(total, (await ask({ account, limit: 1 })).accounts ?? 0);
   });
   if (found.size >= total) return found;
-  throw new RelightError("API_ERROR", `it lists only ${found.size} of its ${total} accounts`);
+  throw new RelightError("API_ERROR", `the server listed only ${found.size} of ${total} accounts`);
 }
 
 /** The fields of VARZ that come from the configuration. */

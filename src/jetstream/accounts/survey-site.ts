@@ -25,7 +25,7 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
         servers.push(await surveyServer(link, sender));
       } catch (error) {
         if (!isRelightError(error, "TIMEOUT", "API_ERROR")) throw error;
-        gaps.push({ about: `server ${sender.name}`, text: `it does not list its streams: ${error.message}` });
+        gaps.push({ about: `server ${sender.name}`, text: `failed to list streams: ${error.message}` });
       }
     });
   };
@@ -44,7 +44,7 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
   for (const { account, domain } of [...leaves.values()].flat()) if (domain !== null) add(domains, account, domain, []);
   const accounts = [...new Set([...jwts.keys(), ...domains.keys()])].sort().map((id): SiteAccount => {
     const jwt = jwts.get(id) ?? null;
-    if (jwt === null && isAccountKey(id)) gaps.push({ about: id, text: "no server gives its JWT" });
+    if (jwt === null && isAccountKey(id)) gaps.push({ about: id, text: "no server returned the account JWT" });
     const served = [...(domains.get(id) ?? [])].map(([domain, streams]) => ({ domain, streams: [...streams].sort() }));
     served.sort((a, b) => ((a.domain ?? "") < (b.domain ?? "") ? -1 : 1));
     return { id, name: (jwt && claimsOf(jwt).name) || id, jwt, domains: served };
@@ -61,8 +61,8 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
 }
 
 const notSystem = (): RelightError =>
-  new RelightError("PERMISSION_DENIED", "no server answers this user on the system account", {
-    hint: `Give a user of the system account to ${Flag.systemCreds}, ${Flag.systemContext} or ${Flag.systemUser}.`,
+  new RelightError("PERMISSION_DENIED", "no server responded to system account requests from this user", {
+    hint: `Specify a system account user with ${Flag.systemCreds}, ${Flag.systemContext} or ${Flag.systemUser}.`,
   });
 
 interface Pong {
@@ -85,7 +85,7 @@ async function ping(link: SystemLink, isPatient: boolean): Promise<readonly Send
 /** The members of meta groups and the leaf nodes of the system account that have not answered. Pure. */
 function silentServers(servers: readonly ServerSurvey[], senders: readonly Sender[]): readonly SiteGap[] {
   const heard = new Set(senders.map(({ name }) => name));
-  const text = "it does not answer, so its streams are unknown";
+  const text = "the server did not respond, so its streams are unknown";
   const named = (names: readonly (string | undefined)[]): readonly SiteGap[] =>
     [...new Set(names)].flatMap((name) => (name && !heard.has(name) ? [{ about: `server ${name}`, text }] : []));
   const groups = Map.groupBy(
@@ -99,7 +99,7 @@ function silentServers(servers: readonly ServerSurvey[], senders: readonly Sende
     if (silent.length > 0 || answering >= size) return silent;
     // Without a leader, nobody names the members.
     const about = `cluster ${group[0]?.server.cluster}`;
-    return [{ about, text: `only ${answering} of its ${size} servers answer, so some streams are unknown` }];
+    return [{ about, text: `only ${answering} of ${size} servers responded, so the stream list is incomplete` }];
   });
   const leafs = servers.flatMap((one) => one.leafs.filter(({ account }) => account === one.systemAccount));
   return [...new Map([...members, ...named(leafs.map(({ name }) => name))].map((gap) => [gap.about, gap])).values()];

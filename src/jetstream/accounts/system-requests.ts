@@ -25,7 +25,9 @@ export async function askOne<Data>(link: SystemLink, serverId: string, what: str
     .request(subject, JSON.stringify(body), { timeout: link.timeoutMs, headers: compressed })
     .catch((error: unknown) => {
       const failure = requestError(subject, error, link.system.isClosed());
-      throw failure.code === "JETSTREAM_UNAVAILABLE" ? new RelightError("TIMEOUT", "it has left") : failure;
+      throw failure.code === "JETSTREAM_UNAVAILABLE"
+        ? new RelightError("TIMEOUT", "the server is no longer reachable")
+        : failure;
     });
   const { data, error } = answerIn<{ data?: Data | null; error?: { description?: string } }>(reply);
   if (data === undefined || data === null) {

@@ -44,9 +44,9 @@ export async function requireSameServers({ system, timeoutMs }: SystemLink, { in
   const [own, other] = [info.server_name, system.info?.server_name];
   throw new RelightError(
     "NO_CREDENTIALS",
-    `its user is on server ${own}, which the system account on ${other} does not know`,
+    `the account user is connected to server ${own}, which is not visible to the system account on ${other}`,
     {
-      hint: `Pass ${Flag.context} and ${Flag.systemContext} of the same servers.`,
+      hint: `Make sure that ${Flag.context} and ${Flag.systemContext} point to the same servers.`,
     },
   );
 }

@@ -55,7 +55,7 @@ export class UserOwners {
       await using session = await logIn({ signal }, { settings: user, witness: this.#witness });
       const { account, told } = landingOf(session.api.connection) ?? {};
       if (account === undefined)
-        return new RelightError("PERMISSION_DENIED", "it may not publish to $SYS.REQ.USER.INFO");
+        return new RelightError("PERMISSION_DENIED", "the user is not permitted to publish to $SYS.REQ.USER.INFO");
       const { server } = await connectedAs(session.api, { timeoutMs: user.timeoutMs });
       return { account, domain: /^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1] ?? null, told };
     } catch (error) {

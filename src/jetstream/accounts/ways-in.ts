@@ -41,7 +41,7 @@ interface Candidate {
   readonly owner?: Owner;
 }
 
-const configuredHint = `Add a user of the account with ${Flag.accountContext}, or use ${Flag.credentialsCommand}. An auth callout must put that user into the account.`;
+const configuredHint = `Add a user for this account with ${Flag.accountContext}, or use ${Flag.credentialsCommand}. With auth callout, the user must be assigned to this account.`;
 
 /** The ways to get a user of an account. */
 export class WaysIn {
@@ -118,18 +118,22 @@ export class WaysIn {
     const [failure] = this.#failures.values();
     const isInJwt = jwt !== undefined || isAccountKey(id);
     if (this.#keys.hasPostQuantum && (jwt ? signersOf(jwt) : [id]).some(isPostQuantum)) {
-      const { message, hint } = unsupportedKey("it has");
-      return new RelightError("NO_CREDENTIALS", `${message}, and no other key below ${signingKeys}`, {
-        context: { account: id },
-        hint,
-      });
+      const { message, hint } = unsupportedKey("the account uses");
+      return new RelightError(
+        "NO_CREDENTIALS",
+        `${message}, and ${signingKeys} contains no other key for the account`,
+        {
+          context: { account: id },
+          hint,
+        },
+      );
     }
     const reasons = [
       signingKeys !== undefined && isInJwt
-        ? `no key below ${signingKeys} may issue its users`
-        : "none of the given users belongs to it",
-      ...(unreadable === undefined || !isInJwt ? [] : [`${unreadable} cannot be read`]),
-      ...(failure === undefined ? [] : [`one user has no known account: ${failure.message}`]),
+        ? `no signing key for this account was found in ${signingKeys}`
+        : "none of the specified users belongs to this account",
+      ...(unreadable === undefined || !isInJwt ? [] : [`cannot read ${unreadable}`]),
+      ...(failure === undefined ? [] : [`failed to determine the account of one user: ${failure.message}`]),
     ];
     return new RelightError("NO_CREDENTIALS", reasons.join("; "), {
       context: { account: id },
@@ -142,7 +146,8 @@ export class WaysIn {
     const credentials = await runCredentialsCommand(context, command, request);
     const issuedIn = credentials.kind === "jwt" ? accountOfUser(credentials.jwt.value) : undefined;
     const other = issuedIn === undefined || issuedIn === request.id ? undefined : await this.#site.jwtOf(issuedIn);
-    if (other !== undefined && !calloutOf(other)) throw commandFailed(`printed a user of another account, ${issuedIn}`);
+    if (other !== undefined && !calloutOf(other))
+      throw commandFailed(`returned a user from a different account (${issuedIn})`);
     return credentials;
   }
 

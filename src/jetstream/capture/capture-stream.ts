@@ -110,7 +110,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
     if (signal?.aborted) throw cancelled(name, signal);
     if (method === undefined) {
       if (denied) throw denied;
-      const message = `the server does not deliver messages of "${name}": ${refused}`;
+      const message = `cannot read messages from stream "${name}": ${refused}`;
       throw new RelightError("SNAPSHOT_UNSUPPORTED", message, { context: { stream: name } });
     }
     if (methods.at(-1) !== method) methods.push(method);
@@ -138,7 +138,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
     interruptions.push(end.reason ?? "");
     backBy ??= clock.monotonic() + comingBackMs;
     if (await comesBack(options, api, info, backBy - clock.monotonic())) continue;
-    const message = `the server stopped delivering messages of "${name}" at sequence ${end.next}: ${end.reason ?? ""}`;
+    const message = `reading stream "${name}" stalled at sequence ${end.next}: ${end.reason ?? ""}`;
     const hint = `Check that the server is running. On a slow connection, increase ${Flag.timeout}.`;
     throw new RelightError("SNAPSHOT_STALLED", message, { context: { stream: name }, hint });
   }
@@ -161,7 +161,7 @@ async function comesBack(context: Context, api: JetStreamApi, info: StreamInfo, 
   const { name } = info.config;
   const refuseClosed = (): void => {
     if (api.connection.isClosed()) {
-      throw new RelightError("CONNECTION_LOST", `the connection was lost while "${name}" was read`);
+      throw new RelightError("CONNECTION_LOST", `connection lost while reading stream "${name}"`);
     }
   };
   const answers = async (): Promise<boolean> => {
@@ -181,8 +181,10 @@ async function comesBack(context: Context, api: JetStreamApi, info: StreamInfo, 
 export function checkSameStream(before: StreamInfo, now: StreamInfo): void {
   const { name } = before.config;
   if (now.created === before.created && now.state.last_seq >= before.state.last_seq) return;
-  const what = now.created === before.created ? "lost its messages" : "was deleted and created again";
-  throw new RelightError("SOURCE_CHANGED", `"${name}" ${what} while it was read`, { context: { stream: name } });
+  const what = now.created === before.created ? "lost its messages" : "was deleted and recreated";
+  throw new RelightError("SOURCE_CHANGED", `stream "${name}" ${what} while it was being read`, {
+    context: { stream: name },
+  });
 }
 
 function cancelled(stream: string, signal: AbortSignal): RelightError {

@@ -34,7 +34,7 @@ export function directGetAnswer(headers: Uint8Array): DirectGetAnswer {
   const time = parseRfc3339((field("Nats-Time-Stamp") ?? "").replace(/^(\S+) (\S+) \+0000 UTC$/, "$1T$2Z"));
   const subject = field("Nats-Subject");
   if (cut < 0 || !Number.isSafeInteger(sequence) || time === undefined || !subject) {
-    throw new RelightError("INTERNAL", "the answer to a direct get lacks its header fields");
+    throw new RelightError("INTERNAL", "the direct get response is missing required headers");
   }
   const own = cut === "NATS/1.0".length ? nothing : Buffer.from(`${text.slice(0, cut)}\r\n\r\n`, "latin1");
   return { sequence, time, subject: Buffer.from(subject, "latin1"), headers: own, field };

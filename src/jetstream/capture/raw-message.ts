@@ -29,7 +29,7 @@ export function rawMessage(message: Msg | WireMessage): RawMessage {
   const headerBytes = inner._msg?.hdr;
   const data = inner._rdata ?? nothing;
   if (!(data instanceof Uint8Array) || !(subject instanceof Uint8Array) || typeof headerBytes !== "number") {
-    throw new RelightError("INTERNAL", "this version of @nats-io/nats-core keeps the bytes of a message elsewhere");
+    throw new RelightError("INTERNAL", "unsupported version of @nats-io/nats-core: cannot access raw message bytes");
   }
   if (headerBytes <= 0) return { subject, headers: nothing, payload: data };
   return { subject, headers: data.subarray(0, headerBytes), payload: data.subarray(headerBytes) };

@@ -220,7 +220,7 @@ class OrderedReading {
       return;
     }
     if (delivery.consumerSequence !== this.#delivery) {
-      this.#interrupt(`delivery ${delivery.consumerSequence} arrived instead of delivery ${this.#delivery}`);
+      this.#interrupt(`expected consumer sequence ${this.#delivery} but received ${delivery.consumerSequence}`);
       return;
     }
     this.#delivery++;
@@ -245,7 +245,7 @@ class OrderedReading {
     const sent = Number(headerOf(message, "Nats-Last-Consumer") ?? Number.NaN);
     if (sent >= this.#delivery) {
       // Messages that were sent before a heartbeat also arrive before it.
-      this.#interrupt(`deliveries up to ${sent} were sent, but delivery ${this.#delivery} did not arrive`);
+      this.#interrupt(`consumer sequence ${this.#delivery} was not received (the server sent up to ${sent})`);
     } else if (this.#dueAtHeartbeat === this.#delivery && !this.#range.isEndless) {
       void this.#askForTheRest(Number(headerOf(message, "Nats-Last-Stream") ?? 0));
     } else this.#dueAtHeartbeat = this.#delivery;
@@ -275,7 +275,7 @@ class OrderedReading {
       if (due !== this.#delivery) return;
       if (Math.max(passed, state.first_seq - 1) >= Math.min(through, state.last_seq)) this.#done();
       else if (++this.#withheld === heartbeatsToGiveUp) {
-        this.#finish("unsuitable", `the server sends nothing from sequence ${this.#next} on`);
+        this.#finish("unsuitable", `the server stopped sending messages at sequence ${this.#next}`);
       }
     } catch (error) {
       this.#interruptFor(error);
@@ -298,7 +298,7 @@ class OrderedReading {
   #interruptIfSilent(): void {
     const { silenceMs } = this.#range;
     this.#isDraining = false;
-    if (this.#silence.ms > silenceMs) this.#interrupt(`nothing arrived for ${silenceMs / 1000} s`);
+    if (this.#silence.ms > silenceMs) this.#interrupt(`no data received for ${silenceMs / 1000} s`);
   }
 
   #done(): void {

@@ -42,7 +42,8 @@ export async function readByDirectGet(range: CaptureRange): Promise<CaptureEnd> 
     }
     if (reading.next > through) return { outcome: "done", next: through + 1 };
     // The server that answered does not have everything that the leader has.
-    if (end.last < through) return { outcome: "unsuitable", next: reading.next, reason: "a replica or a mirror lags" };
+    if (end.last < through)
+      return { outcome: "unsuitable", next: reading.next, reason: "a replica or mirror is lagging" };
     if (end.pending === 0) return { outcome: "done", next: through + 1 };
   }
 }
@@ -58,7 +59,7 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
     (tooLong) => {
       if (signal?.aborted) done.resolve({ problem: "cancelled" });
       else if (nc.isClosed()) done.resolve({ problem: "the connection was closed" });
-      else if (tooLong) done.resolve({ problem: `nothing arrived for ${silenceMs / 1000} s` });
+      else if (tooLong) done.resolve({ problem: `no data received for ${silenceMs / 1000} s` });
     },
     range,
   );
@@ -102,21 +103,22 @@ function receive(message: Msg, range: CaptureRange, reading: Reading): BatchEnd 
   if (answer.status !== undefined) {
     const { status, description } = answer;
     // A mirror may answer for its origin, and only messages name their stream.
-    if (!anyCopy && reading.pending === undefined) return { problem: `a direct get got ${status}${description}` };
+    if (!anyCopy && reading.pending === undefined)
+      return { problem: `direct get returned status ${status}${description}` };
     const number = (name: string): number => Number(/^\d+$/.exec(field(name) ?? "")?.[0] ?? "0");
     if (status === "204") return { pending: number("Nats-Num-Pending"), last: number("Nats-Last-Sequence") };
     // There are no more messages.
     if (status === "404") return { pending: 0, last: through };
-    return { problem: `a batch of direct gets ended with ${status}${description}` };
+    return { problem: `batched direct get ended with status ${status}${description}` };
   }
   if (!anyCopy && Buffer.from(field("Nats-Stream") ?? "", "latin1").toString() !== stream) {
-    return { problem: "a mirror answered a direct get" };
+    return { problem: "the direct get response came from a mirror" };
   }
   const { sequence } = answer;
   const pending = field("Nats-Num-Pending");
-  if (pending === undefined) return { problem: "the server does not support batches of direct gets" };
+  if (pending === undefined) return { problem: "the server does not support batched direct get" };
   if (sequence < reading.next || (reading.pending !== undefined && Number(pending) !== reading.pending - 1)) {
-    return { problem: `messages of a batch were lost before sequence ${sequence}` };
+    return { problem: `batched direct get dropped messages before sequence ${sequence}` };
   }
   reading.pending = Number(pending);
   if (sequence > through) {
@@ -189,7 +191,7 @@ function passToSink({ headers, payload }: Answer, { sink, through }: CaptureRang
   const answer = directGetAnswer(headers);
   if (answer.status === "404") return undefined;
   if (answer.status !== undefined) {
-    throw new Refused(`a direct get was answered with ${answer.status}${answer.description}`);
+    throw new Refused(`direct get returned status ${answer.status}${answer.description}`);
   }
   const { sequence } = answer;
   if (sequence <= through) sink.take(sequence, answer.time, answer.subject, answer.headers, payload);

@@ -35,16 +35,16 @@ export function chooseCredentials(
       return;
     }
     throw new RelightError("USAGE", message, {
-      hint: `Give one kind of credentials; ${Flag.noContext} leaves out those of the context.`,
+      hint: `Specify only one type of credentials. Pass ${Flag.noContext} to ignore the credentials in the NATS context.`,
     });
   };
 
   if (chosen) for (const other of others) noEffect(other, `${label(given, chosen)} takes precedence`);
-  if (password && !user) noEffect("password", "there is no user to go with it");
-  if (seed && chosen !== "jwt") noEffect("seed", "there is no JWT in use to go with it");
+  if (password && !user) noEffect("password", "no user was specified");
+  if (seed && chosen !== "jwt") noEffect("seed", "no JWT is in use");
   const withUser = servers.find((server) => server.userInfo);
   if (withUser) {
-    const why = `the address ${withUser.url} has its own user`;
+    const why = `the server URL ${withUser.url} already includes a user`;
     if (chosen === "user" || chosen === "nkey") noEffect(chosen, why);
     if (given.token) noEffect("token", why);
   }
@@ -62,5 +62,5 @@ export function chooseCredentials(
  */
 function label(given: GivenCredentials, name: keyof GivenCredentials): string {
   const origin = given[name]?.origin ?? "";
-  return /^(--|\$)/.test(origin) ? origin : `the ${name} of ${origin}`;
+  return /^(--|\$)/.test(origin) ? origin : `the ${name} setting in ${origin}`;
 }

@@ -51,7 +51,7 @@ export async function connectError(
     },
     hint: worst?.hint,
   };
-  const verb = worst?.code === "AUTH_FAILED" ? "refused by" : "cannot connect to";
+  const verb = worst?.code === "AUTH_FAILED" ? "authentication failed at" : "cannot connect to";
   return new RelightError(worst?.code ?? "CONNECT_FAILED", `${verb} ${reasons}`, options);
 }
 
@@ -68,20 +68,21 @@ async function diagnose(
       return {
         code: "AUTH_FAILED",
         reason: `${text}: the credentials expired on ${expires.toISOString()}`,
-        hint: "Get new credentials.",
+        hint: "Renew the NATS credentials.",
         context: { userHasExpired: true },
       };
     }
     return { code: "AUTH_FAILED", reason: text, hint: operatorHint(settings, credentials) };
   }
   if (/maximum (account active )?connections exceeded/i.test(text)) {
-    const hint = "Raise the limit of connections, or close some. Relight needs two or more in an account.";
+    const hint =
+      "Raise the connection limit or close unused connections. Relight requires at least two connections per account.";
     return { code: "CONNECT_FAILED", reason: text, hint };
   }
   // A failed WebSocket gives no reason, but a plain connection to the same address does.
   if (isWebSocket(server) && root.name !== "TimeoutError" && root.code === undefined) {
     const cause = await dialFailure(server, settings.timeoutMs);
-    if (cause === undefined) return unreached("it answers, but not as a WebSocket of a nats-server");
+    if (cause === undefined) return unreached("the port is open but is not a NATS WebSocket endpoint");
     return diagnoseSystemError(rootOf(cause), server, settings);
   }
   const closed = root.code === "ECONNRESET" || root.code === "EPIPE";
@@ -96,19 +97,19 @@ function operatorHint(settings: ConnectionSettings, { jwt }: LoadedCredentials):
   if (jwt === undefined) return undefined;
   const isIssued = settings.credentials.kind === "issued";
   const check = isIssued
-    ? "Check that the account has not expired and still has this key, and that the clocks agree."
-    : `Check ${Flag.creds} or the context, and the auth callout if the account has one.`;
+    ? "Check that the account has not expired, the signing key is still valid, and the clocks are in sync."
+    : `Check ${Flag.creds} or the NATS context, and the auth callout if the account uses one.`;
   const command = isIssued
     ? shellCommand`relight restore latest --all-accounts`
     : shellCommand`relight restore latest --all-accounts --system-creds <file> --signing-keys <directory>`;
-  return `${check} If the servers have lost their accounts, bring them back from a backup of all accounts: ${command}`;
+  return `${check} If the accounts are missing from the servers, restore them from a backup of all accounts: ${command}`;
 }
 
 function clientCertificate(settings: ConnectionSettings): Diagnosis {
   const given = settings.tls.cert !== undefined;
   return {
     code: "AUTH_FAILED",
-    reason: given ? "the server does not accept the client certificate" : "the server wants a client certificate",
+    reason: given ? "the server rejected the client certificate" : "the server requires a client certificate",
     hint: `Check ${Flag.tlscert} and ${Flag.tlskey}.`,
   };
 }
@@ -120,25 +121,25 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
   }
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
     return unreached(
-      "the server's certificate is not for this host",
-      `Use a name or an address of the certificate. ${message}`,
+      "the server certificate does not match the hostname",
+      `Connect with a hostname or IP address that is listed in the certificate. ${message}`,
     );
   }
   if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/.test(code)) {
     const hint = isWebSocket(server)
-      ? "Start Relight with NODE_EXTRA_CA_CERTS=<file of the certificate authority>."
-      : `Give the certificate authority with ${Flag.tlsca}.`;
-    return unreached(`the server's certificate is not trusted: ${message}`, hint);
+      ? "Set NODE_EXTRA_CA_CERTS to the CA certificate file before starting Relight."
+      : `Specify the CA certificate with ${Flag.tlsca}.`;
+    return unreached(`the server certificate is not trusted: ${message}`, hint);
   }
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG") {
-    const hint = isWebSocket(server) ? "Use ws:// if plain text is meant" : `Leave ${Flag.tlsfirst} off`;
-    return unreached("the server does not begin with TLS", `${hint}, or check the port.`);
+    const hint = isWebSocket(server) ? "Use ws:// for an unencrypted connection" : `Omit ${Flag.tlsfirst}`;
+    return unreached("the server did not respond with a TLS handshake", `${hint}, or check the port.`);
   }
   if (root.name === "TimeoutError" || code === "ETIMEDOUT") {
     const plain = !isWebSocket(server) && !settings.tls.handshakeFirst;
     return unreached(
-      `no answer within ${formatDuration(settings.timeoutMs)}`,
-      `Check the address and ${Flag.timeout}${plain ? `, and ${Flag.tlsfirst} if the server begins with TLS` : ""}.`,
+      `timed out after ${formatDuration(settings.timeoutMs)}`,
+      `Check the server URL or increase ${Flag.timeout}.${plain ? ` If the server uses TLS-first handshakes, pass ${Flag.tlsfirst}.` : ""}`,
     );
   }
   switch (code) {
@@ -146,24 +147,24 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
       return unreached("connection refused");
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return unreached(`the host name "${server.host}" cannot be resolved`);
+      return unreached(`cannot resolve hostname "${server.host}"`);
     case "ECONNRESET":
     case "EPIPE":
       return unreached(
         "the server closed the connection",
         ...(settings.tls.handshakeFirst
-          ? [`Check the address, and ${Flag.tlscert} if the server wants a client certificate.`]
+          ? [`Check the server URL. If the server requires a client certificate, pass ${Flag.tlscert}.`]
           : []),
       );
   }
   if (/does not support 'tls'/.test(message)) {
     return unreached(
-      "the server does not offer TLS",
-      "Use a nats:// address and no TLS settings if plain text is meant.",
+      "TLS is not enabled on the server",
+      "To connect without TLS, use a nats:// URL and remove the TLS options.",
     );
   }
-  if (/undefined error/.test(message)) return unreached("the connection was closed before the server's greeting");
-  return unreached(message || code || "it failed without a reason");
+  if (/undefined error/.test(message)) return unreached("the connection was closed before the server sent INFO");
+  return unreached(message || code || "unknown error");
 }
 
 function unreached(reason: string, hint?: string): Diagnosis {

@@ -53,7 +53,7 @@ describe("connecting to something that does not answer as it should", () => {
       { secrets: ["s3cret"] },
     );
     assert.match(error.message, /nats:\/\/127\.0\.0\.1:1: connection refused/);
-    assert.match(error.message, /nats:\/\/nowhere\.invalid:2: the host name "nowhere\.invalid" cannot be resolved/);
+    assert.match(error.message, /nats:\/\/nowhere\.invalid:2: cannot resolve hostname "nowhere\.invalid"/);
   });
 
   for (const tlsfirst of [false, true]) {
@@ -65,7 +65,7 @@ describe("connecting to something that does not answer as it should", () => {
           timeout: "200ms",
           tlsfirst,
         });
-        assert.match(error.message, /no answer within 200ms/);
+        assert.match(error.message, /timed out after 200ms/);
         await nothingLeft(silent.sockets);
       } finally {
         silent.close();
@@ -83,7 +83,7 @@ describe("connecting to something that does not answer as it should", () => {
         assert.doesNotMatch(error.message, /undefined/);
       }
       const error = await failure("CONNECT_FAILED", { server: `ws://127.0.0.1:${http.port}` });
-      assert.match(error.message, /not as a WebSocket/);
+      assert.match(error.message, /not a NATS WebSocket endpoint/);
     } finally {
       closing.close();
       http.close();

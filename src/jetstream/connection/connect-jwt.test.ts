@@ -59,10 +59,10 @@ describe("connecting to a server in operator mode", () => {
     assert.match(missing.message, /nope\.creds \(--creds\)/);
     const { jwt, seed } = operator.user();
     const noSeed = await failure("CREDENTIALS_INVALID", { ...flags, creds: file("a.creds", jwt) }, { secrets: [jwt] });
-    assert.match(noSeed.message, /holds no seed/);
+    assert.match(noSeed.message, /does not contain an NKey seed/);
     const noJwt = await failure("CREDENTIALS_INVALID", { ...flags, creds: file("b.creds", seed) }, { secrets: [seed] });
-    assert.match(noJwt.message, /holds no JWT/);
+    assert.match(noJwt.message, /does not contain a JWT/);
     const aPath = await failure("CREDENTIALS_INVALID", { ...flags, jwt: "./bob.jwt" });
-    assert.match(aPath.message, /file:\/\/ before a path/);
+    assert.match(aPath.message, /prefix the path with file:\/\//);
   });
 });

@@ -114,7 +114,7 @@ describe("connecting with TLS", () => {
     assert.equal(await encrypted({ server: `tls://localhost:${named}`, tlsca: ca }), true);
     for (const scheme of ["tls", "nats"]) {
       const error = await failure("CONNECT_FAILED", { server: `${scheme}://127.0.0.1:${named}`, tlsca: ca });
-      assert.match(error.message, /certificate is not for this host/);
+      assert.match(error.message, /certificate does not match the hostname/);
     }
   });
 
@@ -123,10 +123,10 @@ describe("connecting with TLS", () => {
     const client = { tlscert: certificate("client"), tlskey: certificate("client-key") };
     assert.equal(await encrypted({ server, tlsca: ca, ...client }), true);
     const none = await failure("AUTH_FAILED", { server, tlsca: ca });
-    assert.match(none.message, /wants a client certificate/);
+    assert.match(none.message, /requires a client certificate/);
     const stranger = { tlscert: certificate("other-client"), tlskey: certificate("other-client-key") };
     const refused = await failure("AUTH_FAILED", { server, tlsca: ca, ...stranger });
-    assert.match(refused.message, /does not accept the client certificate/);
+    assert.match(refused.message, /rejected the client certificate/);
   });
 
   it("begins with TLS where --tlsfirst or the context says so", async () => {
@@ -137,7 +137,7 @@ describe("connecting with TLS", () => {
     const late = await failure("CONNECT_FAILED", { server, tlsca: ca, timeout: "300ms" });
     assert.match(late.hint, /--tlsfirst/);
     const early = await failure("CONNECT_FAILED", { server: `127.0.0.1:${at("plain")}`, tlsfirst: true });
-    assert.match(early.message, /does not begin with TLS/);
+    assert.match(early.message, /did not respond with a TLS handshake/);
   });
 
   it("does without TLS that a server only offers where its certificate is not trusted and none was asked for", async () => {
@@ -152,7 +152,7 @@ describe("connecting with TLS", () => {
       { server: `127.0.0.1:${at("plain")}`, tlsca: ca },
     ]) {
       const error = await failure("CONNECT_FAILED", { ...flags, user: "bob", password: "s3cret" });
-      assert.match(error.message, /does not offer TLS/);
+      assert.match(error.message, /TLS is not enabled/);
     }
   });
 
@@ -165,7 +165,7 @@ describe("connecting with TLS", () => {
     ];
     assert.deepEqual(await connectTrusting(ca, urls), urls);
     const [misnamed, ...rest] = await connectTrusting(ca, [`tls://127.0.0.1:${at("nameOnly")}`]);
-    assert.match(misnamed ?? "", /certificate is not for this host/);
+    assert.match(misnamed ?? "", /certificate does not match the hostname/);
     assert.deepEqual(rest, []);
   });
 
@@ -183,11 +183,11 @@ describe("connecting with TLS", () => {
   it("names a file that is missing or holds something else", async () => {
     const server = `tls://127.0.0.1:${at("required")}`;
     const missing = await failure("CREDENTIALS_INVALID", { server, tlsca: join(home.path, "nope.pem") });
-    assert.match(missing.message, /nope\.pem \(--tlsca\) cannot be read/);
+    assert.match(missing.message, /cannot read .*nope\.pem \(--tlsca\)/);
     const wrong = await failure("CREDENTIALS_INVALID", { server, tlsca: file("wrong.pem", "hello") });
-    assert.match(wrong.message, /wrong\.pem \(--tlsca\) cannot be used/);
+    assert.match(wrong.message, /cannot load .*wrong\.pem \(--tlsca\)/);
     const pair = { tlscert: certificate("client"), tlskey: certificate("other-client-key") };
     const mismatch = await failure("CREDENTIALS_INVALID", { server, tlsca: ca, ...pair });
-    assert.match(mismatch.message, /other-client-key\.pem \(--tlskey\) cannot be used/);
+    assert.match(mismatch.message, /cannot load .*other-client-key\.pem \(--tlskey\)/);
   });
 });

@@ -132,9 +132,9 @@ describe("connecting with a user, a token or an nkey", () => {
   it("names a file of credentials that is missing or holds something else", async () => {
     const flags = { server: server.address };
     const missing = await failure("CREDENTIALS_INVALID", { ...flags, nkey: join(home.path, "nope.nk") });
-    assert.match(missing.message, /nope\.nk \(--nkey\) cannot be read: there is no such file/);
+    assert.match(missing.message, /nope\.nk \(--nkey\): no such file/);
     const wrong = await failure("CREDENTIALS_INVALID", { ...flags, nkey: file("wrong.nk", "hello") });
-    assert.match(wrong.message, /wrong\.nk \(--nkey\) holds no seed/);
+    assert.match(wrong.message, /wrong\.nk \(--nkey\) does not contain an NKey seed/);
     const damaged = `${seed.slice(0, 20)}${seed[20] === "A" ? "B" : "A"}${seed.slice(21)}`;
     await failure("CREDENTIALS_INVALID", { ...flags, nkey: file("damaged.nk", damaged) }, { secrets: [damaged] });
     const account = new TextDecoder().decode(nkeys.createAccount().getSeed());
@@ -143,6 +143,6 @@ describe("connecting with a user, a token or an nkey", () => {
       { ...flags, nkey: file("a.nk", account) },
       { secrets: [account] },
     );
-    assert.match(notUser.message, /not a user's/);
+    assert.match(notUser.message, /does not contain a user seed/);
   });
 });

@@ -124,7 +124,7 @@ function throwIfCancelled(signal: AbortSignal | undefined): void {
 }
 
 function cancelled(signal: AbortSignal): RelightError {
-  return new RelightError("CANCELLED", "connecting was cancelled", { cause: signal.reason });
+  return new RelightError("CANCELLED", "the connection attempt was cancelled", { cause: signal.reason });
 }
 
 /** Shuffles servers, as NATS clients try them in random order. */

@@ -73,12 +73,16 @@ export class DialAttempts {
     this.#outage ??= { since: now, attempts: 0 };
     const { since, attempts, refusal } = this.#outage;
     if (refusal && now - refusal.since >= timings.refusedUser.withinMs) throw refusal.error;
-    if (attempts >= fewestAttempts && now - since >= timings.reconnect.withinMs) throw new Error("no server answers");
+    if (attempts >= fewestAttempts && now - since >= timings.reconnect.withinMs) throw new Error("no server responded");
   }
 
   /** A closed port says the least. The client reports no failure if the name has no address. */
   #firstFailure(): Error {
     const telling = this.#failures.find(({ message }) => !message.startsWith("connection refused"));
-    return telling ?? this.#failures[0] ?? Object.assign(new Error("the name has no address"), { code: "ENOTFOUND" });
+    return (
+      telling ??
+      this.#failures[0] ??
+      Object.assign(new Error("the hostname did not resolve to an address"), { code: "ENOTFOUND" })
+    );
   }
 }

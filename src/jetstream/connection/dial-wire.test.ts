@@ -246,7 +246,7 @@ describe("a connection without garbage", () => {
     await wire.attach(socket);
     await wire.introduce({ verbose: false, auth_token: "t0ken", protocol: 1 });
     proxy.stall();
-    assert.match(String(await wire.closed()), /does not answer any more/);
+    assert.match(String(await wire.closed()), /stopped responding/);
   });
 
   it("gives up on a server that says nothing, nonsense, or that it wants TLS", async () => {

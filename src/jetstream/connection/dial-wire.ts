@@ -118,10 +118,10 @@ export async function greetingOf(socket: Socket, signal: AbortSignal): Promise<G
     if (end === text.length - 1 && text.startsWith("INFO ")) {
       socket.pause();
       const greeting = JSON.parse(Buffer.from(text.slice(5), "latin1").toString("utf8")) as Greeting;
-      if (!greeting.tls_required && !greeting.tls_available) throw new Error("the server does not offer TLS");
+      if (!greeting.tls_required && !greeting.tls_available) throw new Error("TLS is not enabled on the server");
       return greeting;
     }
-    if (end >= 0 || text.length > maxGreeting) throw new Error("no greeting of a nats-server");
+    if (end >= 0 || text.length > maxGreeting) throw new Error("the server did not send a NATS INFO message");
   }
 }
 

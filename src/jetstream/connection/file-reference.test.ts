@@ -51,16 +51,16 @@ describe("a reference to a file or a secret", () => {
   });
 
   it("that leads nowhere is an error with the path and where it came from", async () => {
-    await refused(read(join(home, "b.creds")), /the credentials file .*b\.creds \(--creds\).*there is no such file/);
-    await refused(read(home), /it is a directory/);
-    await refused(read("env://NOPE"), /the variable NOPE, which is not set/);
-    await refused(read("data:,plain"), /without base64/);
+    await refused(read(join(home, "b.creds")), /the credentials file .*b\.creds \(--creds\).*no such file/);
+    await refused(read(home), /is a directory/);
+    await refused(read("env://NOPE"), /variable NOPE is not set/);
+    await refused(read("data:,plain"), /must be base64-encoded/);
   });
 
   it("that needs another program is refused", async () => {
-    await refused(read("op://vault/item"), /op: reference/);
-    await refused(read("nsc://op/acc/user"), /nsc: reference/);
-    await refused(secret("op://vault/item"), /op: reference/);
+    await refused(read("op://vault/item"), /unsupported scheme "op:"/);
+    await refused(read("nsc://op/acc/user"), /unsupported scheme "nsc:"/);
+    await refused(secret("op://vault/item"), /unsupported scheme "op:"/);
   });
 
   it("is the secret itself unless it is a reference, whose line end is dropped", async () => {

@@ -48,13 +48,14 @@ export async function readReference(
       const name = value.replace(/^env:(\/\/)?/i, "");
       const content = environment[name];
       if (content) return Buffer.from(content);
-      if (isContent(name)) throw invalid(`the name of a variable was expected for ${what} (${origin}), not its value`);
-      throw invalid(`${what} (${origin}) comes from the variable ${name}, which is not set`);
+      if (isContent(name))
+        throw invalid(`expected an environment variable name for ${what} (${origin}), but found a value`);
+      throw invalid(`cannot read ${what} (${origin}): environment variable ${name} is not set`);
     }
     case "data": {
       const match = /^data:[^,]*;\s*base64\s*,(.*)$/is.exec(value);
       if (match) return Buffer.from(match[1] ?? "", "base64");
-      throw invalid(`${what} (${origin}) is a data: reference without base64`);
+      throw invalid(`the data: URL for ${what} (${origin}) must be base64-encoded`);
     }
     default:
       throw unsupportedScheme(scheme, what, origin);
@@ -79,7 +80,7 @@ export async function readReferencedFile(
 ): Promise<Buffer> {
   const path = referencedPath(reference, what, environment);
   const onError = (error: unknown): never => {
-    throw invalid(`${what} ${path} (${reference.origin}) cannot be read: ${fileProblem(error)}`, error);
+    throw invalid(`cannot read ${what} ${path} (${reference.origin}): ${fileProblem(error)}`, error);
   };
   return await readLimited(path, { kind: "a password, key or certificate", code: "CREDENTIALS_INVALID", onError });
 }
@@ -100,8 +101,8 @@ function referenceScheme(reference: string): string | undefined {
 }
 
 function unsupportedScheme(scheme: string, what: string, origin: string): RelightError {
-  return invalid(`${what} (${origin}) is a ${scheme}: reference, which Relight does not resolve`, undefined, {
-    hint: "Use a path, file://, env:// or data:;base64, instead.",
+  return invalid(`unsupported scheme "${scheme}:" for ${what} (${origin})`, undefined, {
+    hint: "Use a file path, or a file://, env:// or data:;base64, reference.",
   });
 }
 
@@ -112,8 +113,8 @@ function invalid(message: string, cause?: unknown, options: { hint?: string } = 
 /** Describes a file error without the path, which Node's own message repeats. */
 export function fileProblem(error: unknown): string {
   const code = (error as NodeJS.ErrnoException | undefined)?.code;
-  if (code === "ENOENT" || code === "ENOTDIR") return "there is no such file";
+  if (code === "ENOENT" || code === "ENOTDIR") return "no such file";
   if (code === "EACCES" || code === "EPERM") return "permission denied";
-  if (code === "EISDIR") return "it is a directory";
+  if (code === "EISDIR") return "is a directory";
   return code ?? String(error);
 }

@@ -61,14 +61,15 @@ export async function loadCredentials(
     case "creds": {
       const content = (await readReference(credentials.file, "the credentials file", environment)).toString("utf8");
       const token = findJwt(content);
-      if (token === undefined) throw invalid("the credentials file", credentials.file, "holds no JWT");
+      if (token === undefined) throw invalid("the credentials file", credentials.file, "does not contain a JWT");
       jwt = signing(token, userSeed(findSeed(content), "the credentials file", credentials.file));
       userJwt = token;
       break;
     }
     case "jwt": {
       const token = findJwt(await readSecret(credentials.jwt, "the JWT", environment));
-      if (token === undefined) throw invalid("the JWT", credentials.jwt, "is not a JWT; write file:// before a path");
+      if (token === undefined)
+        throw invalid("the JWT", credentials.jwt, "is invalid (to read it from a file, prefix the path with file://)");
       const { seed } = credentials;
       // A JWT without a seed is a bearer token: the server does not ask for a signature.
       const key = seed && userSeed(findSeed(await readSecret(seed, "the seed", environment)), "the seed", seed);
@@ -116,16 +117,16 @@ export function findSeed(content: string): string | undefined {
 }
 
 function userSeed(seed: string | undefined, what: string, from: Sourced<string>): Uint8Array {
-  if (seed === undefined) throw invalid(what, from, "holds no seed of an nkey");
-  if (isPostQuantum(seed)) throw unsupportedKey(`${described(what, from)} holds`);
+  if (seed === undefined) throw invalid(what, from, "does not contain an NKey seed");
+  if (isPostQuantum(seed)) throw unsupportedKey(`${described(what, from)} contains`);
   const bytes = new TextEncoder().encode(seed);
   let publicKey: string;
   try {
     publicKey = nativeKey(bytes).getPublicKey();
   } catch {
-    throw invalid(what, from, "holds a damaged seed");
+    throw invalid(what, from, "contains an invalid seed");
   }
-  if (!publicKey.startsWith("U")) throw invalid(what, from, "holds a seed that is not a user's (it begins with SU)");
+  if (!publicKey.startsWith("U")) throw invalid(what, from, "does not contain a user seed (user seeds start with SU)");
   return bytes;
 }
 

@@ -26,8 +26,10 @@ export async function loadTls(settings: ConnectionSettings, environment: Environ
     if (wanted === undefined && !tls.handshakeFirst) return undefined;
     throw new RelightError(
       "USAGE",
-      `TLS settings (${wanted?.origin ?? "TLS first"}) cannot be used with WebSocket addresses`,
-      { hint: "For a CA of your own start Relight with NODE_EXTRA_CA_CERTS=<file>, or connect with tls:// instead." },
+      `TLS options (${wanted?.origin ?? "TLS first"}) cannot be used with WebSocket URLs`,
+      {
+        hint: "To use a private CA, set NODE_EXTRA_CA_CERTS=<file> before starting Relight, or connect with tls:// instead.",
+      },
     );
   }
   if (wanted === undefined && !tls.handshakeFirst) {
@@ -37,7 +39,7 @@ export async function loadTls(settings: ConnectionSettings, environment: Environ
     file && (await readReferencedFile(file, what, environment)).toString("utf8");
   const cert = await read(tls.cert, "the TLS certificate");
   const key = await read(tls.key, "the TLS key");
-  const ca = await read(tls.ca, "the TLS certificate authority");
+  const ca = await read(tls.ca, "the TLS CA certificate");
   const check = (file: Sourced<string> | undefined, what: string, attempt: () => void): void => {
     if (file === undefined) return;
     try {
@@ -45,13 +47,13 @@ export async function loadTls(settings: ConnectionSettings, environment: Environ
     } catch (error) {
       const path = referencedPath(file, what, environment);
       const reason = error instanceof Error ? error.message : String(error);
-      throw new RelightError("CREDENTIALS_INVALID", `${what} ${path} (${file.origin}) cannot be used: ${reason}`, {
+      throw new RelightError("CREDENTIALS_INVALID", `cannot load ${what} ${path} (${file.origin}): ${reason}`, {
         cause: error,
       });
     }
   };
   check(tls.cert, "the TLS certificate", () => new X509Certificate(cert ?? ""));
-  check(tls.ca, "the TLS certificate authority", () => new X509Certificate(ca ?? ""));
+  check(tls.ca, "the TLS CA certificate", () => new X509Certificate(ca ?? ""));
   check(tls.key, "the TLS key", () => createSecureContext({ cert, key }));
   return {
     cert,

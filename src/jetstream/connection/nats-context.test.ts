@@ -105,7 +105,7 @@ describe("a context of the nats CLI", () => {
 
   it("that does not exist is an error with its path and the contexts that there are", () => {
     const error = refusal("nope");
-    assert.match(error.message, /there is no context "nope" \(.*nope\.json\)/);
+    assert.match(error.message, /context "nope" not found \(.*nope\.json\)/);
     assert.match(error.hint, /elsewhere, full, future/);
   });
 
@@ -126,9 +126,9 @@ describe("a context of the nats CLI", () => {
 
   it("with a field of the wrong type is an error that names the field", () => {
     write("number", '{"url":4222}');
-    assert.match(refusal("number").message, /line 1: "url" has to be a text/);
+    assert.match(refusal("number").message, /line 1: "url" must be a string/);
     write("text", '{"tls_first":"yes"}');
-    assert.match(refusal("text").message, /line 1: "tls_first" has to be true or false/);
+    assert.match(refusal("text").message, /line 1: "tls_first" must be true or false/);
     write("quoted", '{"tls_first":"true"}');
     assert.deepEqual(loadContext("quoted", environment).fields, { tls_first: true });
   });

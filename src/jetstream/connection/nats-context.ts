@@ -41,8 +41,8 @@ const textFields = [
  * Fields that change how the CLI connects and that Relight does not support. Ignoring them could reach another server.
  */
 const unsupported: Readonly<Record<string, string>> = {
-  nsc: `it takes its credentials from the nsc tool; write them to a file with \`nsc generate creds\` and use ${Flag.creds}`,
-  windows_cert_store: "it takes its certificates from the Windows certificate store; use cert, key and ca files",
+  nsc: `nsc credential lookup is not supported. Export the credentials with \`nsc generate creds\` and pass ${Flag.creds}`,
+  windows_cert_store: "the Windows certificate store is not supported. Use cert, key and ca files instead",
 };
 
 const contextFile = { kind: "a context", code: "CONTEXT_INVALID" } as const;
@@ -75,40 +75,39 @@ export function selectedContext(environment: Environment): string | undefined {
 export function loadContext(name: string, environment: Environment): NatsContext {
   const path = contextPath(name, environment);
   const onError = (error: NodeJS.ErrnoException): never => {
-    if (error.code === "ENOENT")
-      throw invalid(`there is no context "${name}" (${path})`, knownContextsHint(environment));
-    throw invalid(`the context ${path} cannot be read: ${fileProblem(error)}`);
+    if (error.code === "ENOENT") throw invalid(`context "${name}" not found (${path})`, knownContextsHint(environment));
+    throw invalid(`cannot read context ${path}: ${fileProblem(error)}`);
   };
   const bytes = readLimitedSync(path, { ...contextFile, onError });
   return { name: basename(path).replace(/\.json$/i, ""), path, fields: parseContext(bytes, path) };
 }
 
 function contextPath(name: string, environment: Environment): string {
-  requirePath(name, "CONTEXT_INVALID", "a context that is not given by its name");
+  requirePath(name, "CONTEXT_INVALID", "the context");
   if (/\.json$/i.test(name) && existsSync(name)) return name;
   if (name.includes("..") || /[/\\]/.test(name)) {
-    throw invalid(`"${name}" is neither the name of a context nor the path of a .json file that exists`);
+    throw invalid(`"${name}" is not a valid context name or an existing .json file`);
   }
   return join(contextFolder(environment), "context", `${name}.json`);
 }
 
 function parseContext(bytes: Uint8Array, path: string): ContextFields {
-  const { value: content, lines } = readEditedJson(bytes, { name: `the context ${path}`, code: "CONTEXT_INVALID" });
+  const { value: content, lines } = readEditedJson(bytes, { name: `context ${path}`, code: "CONTEXT_INVALID" });
   if (typeof content !== "object" || content === null || Array.isArray(content)) {
-    throw invalid(`the context ${path} is not a JSON object`);
+    throw invalid(`context ${path} is not a JSON object`);
   }
   const record = content as Readonly<Record<string, unknown>>;
   for (const [field, why] of Object.entries(unsupported)) {
-    if (record[field]) throw invalid(`the context ${path} cannot be used: ${why}`);
+    if (record[field]) throw invalid(`cannot use context ${path}: ${why}`);
   }
   const wrong = (field: string, wanted: string): RelightError => {
-    const message = `the context ${path}, line ${lines.get(field)}: "${field}" has to be ${wanted}`;
-    return invalid(message, "Correct that line, and run the command again.");
+    const message = `context ${path}, line ${lines.get(field)}: "${field}" must be ${wanted}`;
+    return invalid(message, "Fix the context file and run the command again.");
   };
   const fields: { -readonly [K in keyof ContextFields]: ContextFields[K] } = {};
   for (const field of textFields) {
     const value = record[field] ?? "";
-    if (typeof value !== "string") throw wrong(field, "a text in double quotes");
+    if (typeof value !== "string") throw wrong(field, "a string");
     if (value !== "") fields[field] = value;
   }
   const tlsFirst = String(record.tls_first ?? false);
@@ -133,7 +132,7 @@ export function contextNames(environment: Environment): readonly string[] {
 function knownContextsHint(environment: Environment): string {
   const names = contextNames(environment);
   const folder = join(contextFolder(environment), "context");
-  return names.length === 0 ? `There are no contexts in ${folder}.` : `Known contexts: ${names.join(", ")}`;
+  return names.length === 0 ? `No contexts found in ${folder}.` : `Available contexts: ${names.join(", ")}`;
 }
 
 function invalid(message: string, hint?: string): RelightError {

@@ -21,6 +21,6 @@ export function idOfKey(publicKey: string): string {
   return encodedKey([role, kind, size | idBit, ...createHash(digest).update(Uint8Array.from(bytes)).digest()]);
 }
 
-/** `whose`: "the credentials file a.creds (--creds) holds". */
+/** `whose`: "the credentials file a.creds (--creds) contains". */
 export const unsupportedKey = (whose: string): RelightError =>
   new RelightError("KEY_UNSUPPORTED", `${whose} a post-quantum key (ML-DSA), which Relight does not support`);

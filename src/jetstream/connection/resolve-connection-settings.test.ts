@@ -152,7 +152,7 @@ describe("the connection settings", () => {
 
     it("with a SOCKS proxy is refused, unless that is switched off", () => {
       context("proxy", { socks_proxy: "socks5://h" });
-      assert.match(refusal("USAGE", { context: "proxy" }).message, /context "proxy" asks for a SOCKS proxy/);
+      assert.match(refusal("USAGE", { context: "proxy" }).message, /SOCKS proxies are not supported .*context "proxy"/);
       assert.equal(resolve({ context: "proxy", socksProxy: "none" }).contextName, "proxy");
       refusal("USAGE", {}, { NATS_SOCKS_PROXY: "socks5://h" });
     });
@@ -176,15 +176,15 @@ describe("the connection settings", () => {
       const settings = resolve({ context: "bob" }, { NATS_CREDS: "c", NATS_NKEY: "n" });
       assert.equal(settings.credentials.kind, "user");
       assert.deepEqual(settings.warnings, [
-        '$NATS_CREDS has no effect: the user of context "bob" takes precedence',
-        '$NATS_NKEY has no effect: the user of context "bob" takes precedence',
+        '$NATS_CREDS has no effect: the user setting in context "bob" takes precedence',
+        '$NATS_NKEY has no effect: the user setting in context "bob" takes precedence',
       ]);
       assert.equal(resolve({}, { NATS_JWT: "j", NATS_NKEY: "n", NATS_CREDS: "c" }).credentials.kind, "creds");
     });
 
     it("are refused where typed ones would have no effect", () => {
       const error = refusal("USAGE", { context: "bob", creds: "c" });
-      assert.match(error.message, /--creds has no effect: the user of context "bob"/);
+      assert.match(error.message, /--creds has no effect: the user setting in context "bob"/);
       refusal("USAGE", { user: "a", password: "b", nkey: "n" });
       refusal("USAGE", { creds: "c" }, { NATS_USER: "a", NATS_PASSWORD: "b" });
       refusal("USAGE", { context: "creds", nkey: "n" });
@@ -204,17 +204,20 @@ describe("the connection settings", () => {
       const settings = resolve({ context: "bob", user: "t0ken" });
       assert.equal(settings.credentials.kind, "user");
       assert.equal(settings.token?.value, "t0ken");
-      assert.match(settings.warnings.join(), /--user has no password and is sent as a token/);
+      assert.match(settings.warnings.join(), /--user has no password, so it is sent as a token/);
     });
   });
 
   it("refuse a certificate without its key and a key without its certificate", () => {
-    assert.match(refusal("USAGE", { tlscert: "c" }).message, /certificate \(--tlscert\) without its key/);
-    assert.match(refusal("USAGE", {}, { NATS_KEY: "k" }).message, /key \(\$NATS_KEY\) without its certificate/);
+    assert.match(refusal("USAGE", { tlscert: "c" }).message, /certificate was specified \(--tlscert\) without a key/);
+    assert.match(
+      refusal("USAGE", {}, { NATS_KEY: "k" }).message,
+      /key was specified \(\$NATS_KEY\) without a certificate/,
+    );
   });
 
   it("refuse a domain together with an API prefix, also from different places", () => {
-    assert.match(refusal("USAGE", { context: "domain", jsApiPrefix: "x" }).message, /exclude each other/);
+    assert.match(refusal("USAGE", { context: "domain", jsApiPrefix: "x" }).message, /cannot be used together/);
   });
 
   it("reject invalid parts of subjects and impossible time-outs", () => {

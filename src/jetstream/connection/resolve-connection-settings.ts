@@ -93,8 +93,8 @@ export function resolveConnectionSettings(
   const jsDomain = checkSubject(given("jsDomain") ?? inContext("jetstream_domain"));
   const jsApiPrefix = checkSubject(given("jsApiPrefix") ?? inContext("jetstream_api_prefix"));
   if (jsDomain && jsApiPrefix) {
-    const both = `the domain "${jsDomain.value}" (${jsDomain.origin}) and the API prefix "${jsApiPrefix.value}" (${jsApiPrefix.origin})`;
-    throw new RelightError("USAGE", `${both} exclude each other`);
+    const both = `JetStream domain "${jsDomain.value}" (${jsDomain.origin}) and API prefix "${jsApiPrefix.value}" (${jsApiPrefix.origin})`;
+    throw new RelightError("USAGE", `${both} cannot be used together`);
   }
 
   return {
@@ -148,9 +148,9 @@ function findContext(flags: ConnectionFlags, environment: Environment): NatsCont
     return loadContext(selected, environment);
   } catch (error) {
     if (!(error instanceof RelightError)) throw error;
-    throw new RelightError("CONTEXT_INVALID", `the selected context cannot be used: ${error.message}`, {
+    throw new RelightError("CONTEXT_INVALID", `failed to load the selected context: ${error.message}`, {
       cause: error,
-      hint: `Select another with \`nats context select\`, name one with ${Flag.context}, or use ${Flag.noContext}.`,
+      hint: `Select another context with \`nats context select\`, or pass ${Flag.context} or ${Flag.noContext}.`,
     });
   }
 }
@@ -169,7 +169,9 @@ function resolveUser(
   if (!user || given("password")) return { user: user ?? inContext("user"), token };
   const other = inContext("user");
   if (other) {
-    warnings.push(`${user.origin} has no password and is sent as a token, beside the user of ${other.origin}`);
+    warnings.push(
+      `${user.origin} has no password, so it is sent as a token in addition to the user from ${other.origin}`,
+    );
   }
   return { user: other, token: user };
 }
@@ -186,7 +188,7 @@ function resolveTls(
   const alone = cert && !key ? cert : key && !cert ? key : undefined;
   if (alone) {
     const [has, lacks] = cert ? ["certificate", `key (${Flag.tlskey})`] : ["key", `certificate (${Flag.tlscert})`];
-    throw new RelightError("USAGE", `there is a TLS ${has} (${alone.origin}) without its ${lacks}`);
+    throw new RelightError("USAGE", `a TLS ${has} was specified (${alone.origin}) without a ${lacks}`);
   }
   return {
     cert,
@@ -200,8 +202,8 @@ function resolveTimeout(timeout: Sourced<string> = { value: defaultTimeout, orig
   const milliseconds = requireDuration(timeout.value, timeout.origin);
   // Node's timers have 31 bits of milliseconds; longer ones fire at once.
   if (milliseconds < 1 || milliseconds > 2 ** 31 - 1) {
-    throw new RelightError("USAGE", `${timeout.origin}: a time-out of "${timeout.value}" is not possible`, {
-      hint: "The time-out is from 1ms to 24d.",
+    throw new RelightError("USAGE", `${timeout.origin}: timeout "${timeout.value}" is out of range`, {
+      hint: "Specify a timeout between 1ms and 24d.",
     });
   }
   return milliseconds;
@@ -209,8 +211,8 @@ function resolveTimeout(timeout: Sourced<string> = { value: defaultTimeout, orig
 
 function refuseProxy(proxy: Sourced<string> | undefined): void {
   if (proxy === undefined || ["none", "NONE", "-"].includes(proxy.value)) return;
-  throw new RelightError("USAGE", `${proxy.origin} asks for a SOCKS proxy, which Relight does not support`, {
-    hint: `Use a tunnel, or switch the proxy off with ${Flag.socksProxy} none.`,
+  throw new RelightError("USAGE", `SOCKS proxies are not supported (set by ${proxy.origin})`, {
+    hint: `Use a tunnel instead, or disable the proxy with ${Flag.socksProxy} none.`,
   });
 }
 
@@ -219,7 +221,7 @@ function checkSubject(part: Sourced<string> | undefined): Sourced<string> | unde
   if (part === undefined) return undefined;
   const value = part.value.replace(/\.$/, "");
   if (/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(value)) return { value, origin: part.origin };
-  throw new RelightError("USAGE", `"${part.value}" (${part.origin}) cannot be part of a subject`, {
-    hint: "It consists of words separated by dots, without blanks and wildcards.",
+  throw new RelightError("USAGE", `"${part.value}" (${part.origin}) is not valid in a NATS subject`, {
+    hint: "Use dot-separated tokens without spaces or wildcards.",
   });
 }

@@ -29,15 +29,15 @@ export function resolveSystemSettings(
   const { systemCreds, systemNkey, systemUser, systemPassword, systemContext } = flags;
   if (!systemCreds && !systemNkey && !systemUser && !systemPassword && !systemContext) return undefined;
   if (systemUser && !systemPassword) {
-    throw new RelightError("USAGE", `${Flag.systemUser} needs ${Flag.systemPassword}`, {
-      hint: `A context keeps the password out of the list of processes: ${Flag.systemContext}.`,
+    throw new RelightError("USAGE", `${Flag.systemUser} requires ${Flag.systemPassword}`, {
+      hint: `To keep the password out of the process list, use ${Flag.systemContext} instead.`,
     });
   }
   const typed = [systemCreds, systemNkey, systemUser].filter(Boolean).length;
   if (systemContext && typed === 0 && !systemPassword) return settingsOfContext(systemContext, ordinary, environment);
   if (systemContext) {
-    throw new RelightError("USAGE", `${Flag.systemContext} brings its own credentials`, {
-      hint: "Give it alone, or give the credentials alone.",
+    throw new RelightError("USAGE", `${Flag.systemContext} cannot be combined with other system account credentials`, {
+      hint: "Specify either the system context or the system credentials, not both.",
     });
   }
   const servers = ordinary.servers.map(({ userInfo: _, ...server }) => server);

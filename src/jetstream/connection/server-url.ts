@@ -40,7 +40,7 @@ export function parseServers(text: string, source: string): readonly ServerAddre
     .split(",")
     .map((part) => part.trim())
     .filter((part) => part !== "");
-  if (parts.length === 0) throw new RelightError("USAGE", `${source} names no server`);
+  if (parts.length === 0) throw new RelightError("USAGE", `${source} does not contain a server URL`);
   const servers: ServerAddress[] = [];
   for (const [index, part] of parts.entries()) {
     // A comma cuts a password in two, so a part before a later @ may be its first half.
@@ -48,8 +48,8 @@ export function parseServers(text: string, source: string): readonly ServerAddre
     const shown = mayBeSecret ? "***" : redactUrl(part);
     const server = parseServer(part, `${source}: "${shown}"`, servers[0] && isWebSocket(servers[0]) ? "ws" : "nats");
     if (servers[0] && isWebSocket(servers[0]) !== isWebSocket(server)) {
-      throw new RelightError("USAGE", `${source} mixes WebSocket addresses with others`, {
-        hint: "Give only ws:// and wss:// addresses, or only nats:// and tls:// ones.",
+      throw new RelightError("USAGE", `${source} mixes WebSocket and non-WebSocket URLs`, {
+        hint: "Use either ws:// and wss:// URLs, or nats:// and tls:// URLs.",
       });
     }
     servers.push(server);
@@ -65,18 +65,18 @@ export function isWebSocket(server: ServerAddress): boolean {
 /** `shown` names the address in messages. */
 function parseServer(text: string, shown: string, defaultScheme: ServerScheme): ServerAddress {
   const refuse = (why: string): RelightError =>
-    new RelightError("USAGE", `${shown} is not a server address: ${why}`, {
-      hint: "An address looks like nats://127.0.0.1:4222, tls://nats.example.com or wss://nats.example.com/path.",
+    new RelightError("USAGE", `${shown} is not a valid server URL: ${why}`, {
+      hint: "Use a URL such as nats://127.0.0.1:4222, tls://nats.example.com or wss://nats.example.com/path.",
     });
   const groups = shape.exec(text)?.groups;
-  if (!groups) throw refuse("it cannot be parsed");
+  if (!groups) throw refuse("invalid syntax");
   const scheme = (groups.scheme ?? defaultScheme).toLowerCase();
-  if (!isServerScheme(scheme)) throw refuse(`the scheme "${scheme}" is not one of nats, tls, ws and wss`);
+  if (!isServerScheme(scheme)) throw refuse(`unsupported scheme "${scheme}" (expected nats, tls, ws or wss)`);
   const port = groups.port ? Number(groups.port) : defaultPorts[scheme];
-  if (port < 1 || port > 65_535) throw refuse(`${port} is not a port`);
+  if (port < 1 || port > 65_535) throw refuse(`port ${port} is out of range`);
   const host = groups.host || "localhost";
   const path = scheme === "ws" || scheme === "wss" ? (groups.path ?? "") : "";
-  if (path === "" && groups.path && groups.path !== "/") throw refuse("it has a path");
+  if (path === "" && groups.path && groups.path !== "/") throw refuse("only WebSocket URLs can have a path");
   return {
     url: `${scheme}://${host}:${port}${path}`,
     scheme,

@@ -106,7 +106,7 @@ export class ProtocolReader {
     const found = this.#buffer.subarray(from, this.#end).indexOf(lineFeed);
     if (found < 0) {
       this.#searched = this.#end;
-      if (this.#end - this.#start > maxLine) throw new ProtocolError("a line is too long");
+      if (this.#end - this.#start > maxLine) throw new ProtocolError("protocol line is too long");
       return false;
     }
     const lineEnd = from + found;
@@ -132,7 +132,8 @@ export class ProtocolReader {
     else if (verb === "PONG") this.#handler.pong();
     else if (verb === "INFO") this.#handler.info(rest);
     else if (verb === "-ERR") this.#handler.error(rest.replace(/^'|'$/g, ""));
-    else if (verb !== "+OK" && line !== "") throw new ProtocolError(`"${line.slice(0, 40)}" is not an operation`);
+    else if (verb !== "+OK" && line !== "")
+      throw new ProtocolError(`unknown protocol operation "${line.slice(0, 40)}"`);
     return true;
   }
 
@@ -142,9 +143,9 @@ export class ProtocolReader {
     const total = sizes.at(-1) ?? Number.NaN;
     const headerBytes = hasHeaders ? (sizes[0] as number) : 0;
     if (others.length > 1 || !(headerBytes <= total)) {
-      throw new ProtocolError(`"${fields.join(" ").slice(0, 80)}" does not describe a message`);
+      throw new ProtocolError(`invalid message header "${fields.join(" ").slice(0, 80)}"`);
     }
-    if (total > this.#maxMessage) throw new ProtocolError(`a message of ${total} bytes`);
+    if (total > this.#maxMessage) throw new ProtocolError(`message is too large (${total} bytes)`);
     const end = at + total + 2;
     if (end > this.#end) {
       if (end - this.#start > this.#buffer.length) this.#grow(end - this.#start + minRoom);
@@ -152,7 +153,8 @@ export class ProtocolReader {
     }
     const buffer = this.#buffer;
     const headers = headerBytes > 0 ? buffer.subarray(at, at + headerBytes) : undefined;
-    if (buffer[end - 2] !== 13 || buffer[end - 1] !== lineFeed) throw new ProtocolError("a message without an end");
+    if (buffer[end - 2] !== 13 || buffer[end - 1] !== lineFeed)
+      throw new ProtocolError("message is not terminated by CRLF");
     this.#start = end;
     this.#searched = end;
     this.#handler.message(size(sid), subject, others[0] ?? "", headers, buffer.subarray(at + headerBytes, end - 2));
@@ -171,7 +173,7 @@ export class ProtocolReader {
 
 /** Parses a number of bytes or of a subscription. */
 function size(text: string): number {
-  if (!/^\d{1,10}$/.test(text)) throw new ProtocolError(`"${text.slice(0, 20)}" is not a size`);
+  if (!/^\d{1,10}$/.test(text)) throw new ProtocolError(`invalid size "${text.slice(0, 20)}"`);
   return Number(text);
 }
 

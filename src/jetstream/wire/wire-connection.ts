@@ -63,7 +63,7 @@ export class WireConnection implements Wire {
     this.#inboxPrefix = options.inboxPrefix;
     this.#heartbeat = new Heartbeat({
       ask: (answered) => this.#askForPong(answered),
-      onSilence: () => this.#end(new Error("the server does not answer any more")),
+      onSilence: () => this.#end(new Error("the server stopped responding")),
       everyMs: options.pingEveryMs,
     });
     this.#greeting.promise.catch(() => {});
@@ -219,12 +219,12 @@ export class WireConnection implements Wire {
       },
     });
     const timer = setTimeout(
-      () => answer.reject(new RelightError("TIMEOUT", `${subject} was not answered in time`, { context })),
+      () => answer.reject(new RelightError("TIMEOUT", `request to ${subject} timed out`, { context })),
       options.timeout,
     );
     this.closed().then((cause) => {
       answer.reject(
-        new RelightError("CONNECTION_LOST", `the connection was lost during ${subject}`, { cause, context }),
+        new RelightError("CONNECTION_LOST", `connection lost during request to ${subject}`, { cause, context }),
       );
     });
     try {
@@ -254,7 +254,7 @@ export class WireConnection implements Wire {
     try {
       this.#greeted(JSON.parse(json) as Greeting);
     } catch (error) {
-      this.#end(new Error("the server's greeting is not JSON", { cause: error }));
+      this.#end(new Error("invalid JSON in the server's INFO message", { cause: error }));
     }
   }
 
