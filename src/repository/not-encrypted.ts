@@ -8,7 +8,7 @@ import type { Store } from "./store/store.ts";
 export const notEncrypted = ({ address }: Pick<Store, "address">): RelightError =>
   new RelightError(
     "NOT_ENCRYPTED",
-    `${address} is not encrypted, although a key is given, so nothing is stored in it`,
+    `refusing to write to ${address}: a key was specified, but the repository is not encrypted`,
     {
       context: { repository: address },
     },

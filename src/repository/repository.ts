@@ -129,7 +129,7 @@ export class Repository implements Catalogue {
         : error;
     });
     if (found.id === this.config.id) return void (await this.keyRing.current());
-    throw lostRepository(this.store, "another repository now", await emptiedHint(this.store, configName));
+    throw lostRepository(this.store, "now contains a different repository", await emptiedHint(this.store, configName));
   }
 
   /** The same repository and site, reached through another wrapper of the whole store. */
@@ -183,7 +183,7 @@ export class Repository implements Catalogue {
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         context: error.context,
         cause: error,
-        hint: hintWith`The other snapshots still restore. This one restores nothing, so delete it with: ${suggested`relight forget ${id}`}`,
+        hint: hintWith`This snapshot cannot be restored. Other snapshots are not affected. To delete it, run: ${suggested`relight forget ${id}`}`,
       });
     }
   }
@@ -283,9 +283,13 @@ function encodeConfig(config: Config): Uint8Array {
   return new TextEncoder().encode(`${JSON.stringify({ ...config, checksum }, undefined, 2)}\n`);
 }
 
-export const lostRepository = ({ address }: Store, what = "not a repository any more", hint?: string): RelightError =>
-  new RelightError("REPOSITORY_NOT_FOUND", `${address} is ${what}`, {
-    hint: hint ?? "Is its volume still mounted? Was it moved or deleted?",
+export const lostRepository = (
+  { address }: Store,
+  what = "no longer contains a repository",
+  hint?: string,
+): RelightError =>
+  new RelightError("REPOSITORY_NOT_FOUND", `${address} ${what}`, {
+    hint: hint ?? "Check that the repository volume is mounted and that the repository was not moved or deleted.",
   });
 
 /** Of REPOSITORY_NOT_FOUND: its hint, if that tells what has become of a repository. No other advice may replace it. */
@@ -298,9 +302,9 @@ async function missingConfigHint(store: Store): Promise<string | undefined> {
   if (emptied || !(await store.list("snapshots/").catch(ignoring()))?.length) return emptied;
   const { expiry } = (await readLifecycle(store, undefined)) ?? {};
   return (
-    `It still has snapshots, but its file ${configName} is gone, and they cannot be read without it. ` +
-    (expiry ? `The likely cause: ${expiry.text}. Remove that rule. ` : "") +
-    "Put the file back if you can. Otherwise restore from a second copy, and make a new repository in another place."
+    `The repository still contains snapshots, but they cannot be read because the ${configName} file is missing. ` +
+    (expiry ? `Likely cause: ${expiry.text}. Remove the rule. ` : "") +
+    "Recover the file if possible. Otherwise, restore from an off-site copy and create a new repository in another location."
   );
 }
 
@@ -316,12 +320,12 @@ async function readConfig(store: Store): Promise<Config> {
     if (isRelightError(error, "OBJECT_MISSING")) {
       const hint = await missingConfigHint(store);
       const options = { cause: error, hint, context: hint ? { hadRepository: true } : {} };
-      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, options);
+      throw new RelightError("REPOSITORY_NOT_FOUND", `no repository found at ${store.address}`, options);
     }
     if (isRelightError(error)) throw error;
   }
   throw new RelightError(
     "REPOSITORY_DAMAGED",
-    `${store.address}/${configName} is damaged, or was written by a newer release`,
+    `${store.address}/${configName} is damaged or was written by a newer version of Relight`,
   );
 }

@@ -40,10 +40,10 @@ export async function openKeyFile(
   { isEncrypted }: { readonly isEncrypted: boolean },
 ): Promise<OpenKey> {
   if (files.length === 0)
-    throw new RelightError("OBJECT_MISSING", `${store.address} has no file in ${prefix}`, {
+    throw new RelightError("OBJECT_MISSING", `no key files found in ${store.address}/${prefix}`, {
       hint:
         (await emptiedHint(store, prefix)) ??
-        "Restore a key file from a copy. The repository cannot be read without one.",
+        "Restore a key file from a copy of the repository. The repository cannot be read without a key file.",
     });
   let damage: unknown;
   let withheld: unknown;
@@ -72,8 +72,10 @@ export async function openKeyFile(
   if (damage ?? withheld) throw damage ?? withheld;
   const kinds = new Set([...closed.values()].map(keyKind));
   const given = unlock.identities ? "age key" : "password";
-  const others = [...kinds].map((kind) => (kind === given ? `another ${kind}` : `its ${kind}`)).join(" or ");
-  throw new RelightError("WRONG_KEY", `${store.address} does not open with this ${given}, only with ${others}`);
+  const others = [...kinds]
+    .map((kind) => (kind === given ? `a different ${kind}` : `${kind === "age key" ? "an" : "a"} ${kind}`))
+    .join(" or ");
+  throw new RelightError("WRONG_KEY", `this ${given} does not unlock ${store.address}: ${others} is required`);
 }
 
 const idDigits = 12;
@@ -92,7 +94,7 @@ export async function readKeyFile(store: Store, id: string): Promise<Uint8Array>
 const damagedKey = (name: string): RelightError =>
   new RelightError("REPOSITORY_DAMAGED", `${name} is damaged`, {
     context: { name },
-    hint: "Open the repository with another key, or put back a copy of this file.",
+    hint: "Open the repository with another key, or restore the key file from a copy.",
   });
 
 /** Returns the file's id. */
@@ -115,7 +117,7 @@ export async function removeKeyFiles(store: Store, ids: readonly string[], subje
       await store.delete(name);
       // Too much depends on it to rely on one answer.
       const left = await store.get(name).catch(ignoring("OBJECT_MISSING", "STORE_DENIED"));
-      if (left) throw deletionRefused(store, name, "it has accepted the request, but still gives the object out");
+      if (left) throw deletionRefused(store, name, "the delete request succeeded, but the object is still readable");
       if (withdrawn.some((file) => file.name === name)) await tryDelete(store, withdrawalOf(name));
     } catch (error) {
       if (!isRelightError(error, "DELETION_REFUSED")) throw error;
@@ -130,11 +132,11 @@ export async function removeKeyFiles(store: Store, ids: readonly string[], subje
   if (first === undefined) return;
   const [id, cause] = first;
   const keys = [...kept.keys()];
-  const which = keys.length === 1 ? ` ${id} still opens` : `s ${keys.join(", ")} still open`;
+  const which = keys.length === 1 ? ` ${id} can still unlock` : `s ${keys.join(", ")} can still unlock`;
   throw new RelightError("DELETION_REFUSED", `${subject}${which} the repository. ${cause.message}`, {
     cause,
     context: { keys },
-    hint: hintWith`${cause.hint} Then, with a key that stays: ${suggested`relight key remove ${id}`}`,
+    hint: hintWith`${cause.hint} Then open the repository with another key and run: ${suggested`relight key remove ${id}`}`,
   });
 }
 

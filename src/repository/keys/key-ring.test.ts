@@ -80,9 +80,9 @@ describe("the keys of a repository that are rotated or removed", () => {
       const place = new DiskStore(directory);
       const [owner, host] = [await holder(), await holder()];
       const made = await Repository.init(place, owner);
-      await assert.rejects(made.keyRing.remove(made.keyRing.id), /is the only key/);
+      await assert.rejects(made.keyRing.remove(made.keyRing.id), /repository's only key/);
       const writeOnly = await made.keyRing.add(host, { messages: false });
-      await assert.rejects(made.keyRing.remove(made.keyRing.id), /opened the repository with/);
+      await assert.rejects(made.keyRing.remove(made.keyRing.id), /currently in use/);
       const { keyRing } = await Repository.open(place, host.unlock);
       for (const change of [() => keyRing.remove(made.keyRing.id), () => keyRing.rotate(host)]) {
         await assert.rejects(change, (error) => isRelightError(error, "WRONG_KEY"));
@@ -98,7 +98,7 @@ describe("the keys of a repository that are rotated or removed", () => {
     const [owner, leaked, next] = [await holder(), await holder(), await holder()];
     const { keyRing } = await Repository.init(place, owner);
     const id = await keyRing.add(leaked);
-    await assert.rejects(keyRing.remove(id), { code: "DELETION_REFUSED", message: /still opens the repository/ });
+    await assert.rejects(keyRing.remove(id), { code: "DELETION_REFUSED", message: /can still unlock the repository/ });
     await assert.rejects((await Repository.open(place, leaked.unlock)).writeNote("reports/1", {}), {
       code: "WRONG_KEY",
     });

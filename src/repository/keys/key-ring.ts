@@ -100,7 +100,7 @@ export class KeyRing {
     }
     this.#tried = files;
     throw new RelightError("WRONG_KEY", `key ${this.id} was removed, or the keys were rotated`, {
-      hint: hintWith`Use the new password or age key. To see the keys: ${suggested`relight key list`}`,
+      hint: hintWith`Use the new password or age key. To list the keys, run: ${suggested`relight key list`}`,
     });
   }
 
@@ -138,8 +138,8 @@ export class KeyRing {
     const old = [this.id, ...(await this.others())];
     const id = await writeKeyFile(this.#store, keys, holder);
     if ((await this.others()).some((one) => one !== id && !old.includes(one))) {
-      await removeKeyFiles(this.#store, [id], "somebody else changed the keys at the same time, and the new key");
-      throw new RelightError("LOCKED", "somebody else added or rotated keys at the same time; nothing was changed");
+      await removeKeyFiles(this.#store, [id], "another process changed the keys at the same time, and the new key");
+      throw new RelightError("LOCKED", "another process added or rotated keys at the same time; no changes were made");
     }
     this.#look = undefined;
     await removeKeyFiles(this.#store, old, `new backups use the new key ${id}, but the old key`);
@@ -156,16 +156,16 @@ export class KeyRing {
       const isOnly = others.length === 0;
       throw new RelightError(
         "USAGE",
-        `${id} is ${isOnly ? "the only key" : "the key that you opened the repository with"}`,
+        `cannot remove key ${id}: ${isOnly ? "it is the repository's only key" : "it is currently in use"}`,
         {
           hint: isOnly
-            ? hintWith`Without it nobody could open the repository. Add another one first: ${suggested`relight key add`}`
-            : "To remove it, open the repository with another key.",
+            ? hintWith`Add another key first, so that the repository can still be opened: ${suggested`relight key add`}`
+            : "To remove this key, open the repository with a different key.",
         },
       );
     }
     if (!others.includes(id)) {
-      throw new RelightError("USAGE", `there is no key ${id}`, {
+      throw new RelightError("USAGE", `key ${id} not found`, {
         hint: hintWith`List the keys with: ${suggested`relight key list`}`,
       });
     }
@@ -177,7 +177,7 @@ export class KeyRing {
   checkReads(): void {
     if (this.keys.messages.every(({ identity }) => identity !== undefined)) return;
     throw new RelightError("WRONG_KEY", "a write-only key cannot remove other keys", {
-      hint: "Open the repository with a key that reads messages. This ensures that one such key remains.",
+      hint: "Open the repository with a key that has read access. This ensures that at least one such key remains.",
     });
   }
 }
@@ -196,9 +196,9 @@ export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | 
       await catalogue.readSnapshot(name);
     } catch (error) {
       if (!isRelightError(error, "WRONG_KEY")) return;
-      throw new RelightError("WRONG_KEY", `the keys have been rotated: ${name.name} opens only with a newer key`, {
+      throw new RelightError("WRONG_KEY", `the keys were rotated: ${name.name} requires a newer key`, {
         cause: error,
-        hint: "Open the repository with the key that was added last. `relight key list` shows when.",
+        hint: "Open the repository with the most recently added key. `relight key list` shows when each key was added.",
       });
     }
   });

@@ -79,7 +79,7 @@ export class Lease {
       if (this.#isReliable(this.#since)) return;
       await this.ask();
     }
-    throw new RelightError("LEASE_LOST", "another agent works on this repository now");
+    throw new RelightError("LEASE_LOST", "another agent has taken over this repository");
   }
 
   /** Returns the `holder` value of the current lease, or undefined if the lease is free. */
@@ -119,9 +119,13 @@ export class Lease {
       await this.#objects.deleteOld(listing);
       return true;
     }
-    throw new RelightError("STORE_FAILED", "the store answers too slowly for the agent to hold its lease", {
-      hint: "Check the network, and the load of the store and of this host.",
-    });
+    throw new RelightError(
+      "STORE_FAILED",
+      "cannot renew the agent's lease: the storage backend is responding too slowly",
+      {
+        hint: "Check the network connection and the load on this host and the storage backend.",
+      },
+    );
   }
 
   /** After anything but a plain success, the listing has to decide. */

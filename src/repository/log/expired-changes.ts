@@ -56,7 +56,7 @@ export function withExpiredChanges<State extends ChosenState>(
   if (outdated.size === 0) return states;
   const isScopeVoid = [...outdated].some(({ next }) => next === undefined);
   const adjust = (state: State): State => {
-    const warning = `its changes after ${state.entry.takenAt} have expired from the log, so this point in time is not exact`;
+    const warning = `continuous backup data after ${state.entry.takenAt} has expired, so this point in time is approximate`;
     if (outdated.has(state))
       return { ...state, entry: withoutScope(state.entry), warnings: [...(state.warnings ?? []), warning] };
     return isScopeVoid ? { ...state, entry: withoutScope(state.entry) } : state;

@@ -100,7 +100,9 @@ async function startOfChain(repository: Repository, first: Change): Promise<Stre
 }
 
 export const damageWarnings = ({ damaged }: LogPart): readonly string[] =>
-  damaged.length === 0 ? [] : [`followed messages may be missing, as these cannot be read: ${shortNameList(damaged)}`];
+  damaged.length === 0
+    ? []
+    : [`messages may be missing because continuous backup data is unreadable: ${shortNameList(damaged)}`];
 
 /**
  * Moves each backup on to the last state that a follower has stored after it. `areLast`: no snapshot is newer. `until`:
@@ -144,7 +146,7 @@ async function statesIn(
     const entry = newest ? followedEntry(newest.base, newest.states.at(-1) as SeenChange) : base;
     const end = newest?.changes.at(-1)?.end;
     const lost = found.find(({ cutOff }) => cutOff && cutOff.seen.at > entry.takenAt)?.cutOff;
-    const hole = lost && `it was followed until ${lost.seen.at}, but the log lacks what came after ${entry.takenAt}`;
+    const hole = lost && `continuous backup ran until ${lost.seen.at}, but its data after ${entry.takenAt} is missing`;
     const warnings = hole ? [...damage, hole] : damage;
     states.set(key, { entry, warnings, ...(damage.length === 0 && { hole }), ...(end && { end }) });
   });

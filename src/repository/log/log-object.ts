@@ -99,7 +99,7 @@ export async function readLogIndex({ store, keyRing }: LogSource, { name, bytes 
     readonly changes: readonly Change[];
     readonly expired?: readonly ExpiredChanges[];
   };
-  if (stored.formatVersion !== 1) throw damaged("was written by a newer release");
+  if (stored.formatVersion !== 1) throw damaged("was written by a newer version of Relight");
   const changes = stored.changes.map(({ segments, came, seen, ...change }) => ({
     ...change,
     came: fromText(came),
@@ -125,7 +125,7 @@ export async function loadChanges(repository: Pieces, changes: readonly Change[]
   for await (const [segment, content] of repository.readPieces(changes.flatMap(({ segments }) => segments))) {
     const { pack: name, offset: _offset, length: _length, ...about } = segment;
     if (repository.hash.ofSegment(content) !== about.name) {
-      const message = `messages ${about.first} to ${about.last} in ${name} are not what was stored`;
+      const message = `checksum mismatch for messages ${about.first} to ${about.last} in ${name}`;
       throw new RelightError("REPOSITORY_DAMAGED", message, { context: { name } });
     }
     loaded.set(segment, { ...about, content });

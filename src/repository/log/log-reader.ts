@@ -142,7 +142,10 @@ export class LogReader {
       changes = (await read(Date.parse(at) + 60_000)) ?? (await read(Number.POSITIVE_INFINITY));
     }
     if (changes === undefined) {
-      throw new RelightError("OBJECT_MISSING", `the log no longer has ${keyOf(base.record)} of ${at}`);
+      throw new RelightError(
+        "OBJECT_MISSING",
+        `continuous backup data for ${keyOf(base.record)} at ${at} is no longer available`,
+      );
     }
     return followedRecord(base, changes, await this.#held(base.record, changes));
   }
@@ -158,7 +161,7 @@ export class LogReader {
       if (expired.some((name) => keyOf(name) === keyOf(record)))
         throw new RelightError("OBJECT_MISSING", `the backup of ${keyOf(record)} in snapshot ${id} has expired`);
       const entry = streams.find((one) => keyOf(one) === keyOf(record));
-      if (!entry) throw new RelightError("REPOSITORY_DAMAGED", `snapshot ${id} lacks ${keyOf(record)}`);
+      if (!entry) throw new RelightError("REPOSITORY_DAMAGED", `${keyOf(record)} is missing from snapshot ${id}`);
       held.set(id, (await this.#repository.readRecord(entry.record)).segments);
     }
     return held;

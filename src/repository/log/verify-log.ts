@@ -63,7 +63,7 @@ async function checkLatest(
       if (entry.lastSequence >= through || entry.takenAt >= at) continue;
       found.set(
         key,
-        `it was followed up to sequence ${through}, but the log lacks what came after ${entry.lastSequence}`,
+        `continuous backup reached sequence ${through}, but its data after sequence ${entry.lastSequence} is missing`,
       );
     }
     return found;
@@ -89,7 +89,7 @@ function holesIn(objects: readonly LogName[]): readonly LogCheck[] {
         if (isCopy && object.from - before.until > longestHoleMs) return [];
         const name = `logs/*-${object.writer}-${String(before.last + 1).padStart(10, "0")}`;
         const span = `${new Date(before.from).toISOString()} and ${new Date(object.from).toISOString()}`;
-        const error = new RelightError("REPOSITORY_DAMAGED", `the log lacks objects between ${span}`);
+        const error = new RelightError("REPOSITORY_DAMAGED", `continuous backup data is missing between ${span}`);
         return [{ object: name, check: () => Promise.reject(error) }];
       });
   });

@@ -27,5 +27,5 @@ export const chunkForAll = ({ length }: Pick<Uint8Array, "length">): number => M
 
 export function checkSame(decoded: Buffer, content: Uint8Array): void {
   if (decoded.equals(content)) return;
-  throw new RelightError("INTERNAL", "compressed data does not decompress to the original: the memory may be faulty");
+  throw new RelightError("INTERNAL", "compressed data failed verification, which may indicate faulty RAM");
 }

@@ -64,9 +64,9 @@ export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
     try {
       encrypter.addRecipient(recipient);
     } catch (error) {
-      throw new RelightError("USAGE", `"${recipient}" is not a public age key`, {
+      throw new RelightError("USAGE", `"${recipient}" is not a valid age public key`, {
         cause: error,
-        hint: "It begins with age1. `age-keygen -y` prints the public key of a secret one.",
+        hint: "Specify a public key that starts with age1. To derive it from a secret key, run `age-keygen -y`.",
       });
     }
   }
@@ -104,7 +104,7 @@ export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<Repo
   } catch {
     // Invalid JSON gets the same error as a file without keys.
   }
-  throw new RelightError("REPOSITORY_DAMAGED", "a key file holds no keys");
+  throw new RelightError("REPOSITORY_DAMAGED", "a key file contains no valid keys");
 }
 
 /** The data key of an object, encrypted with age. */
@@ -149,7 +149,7 @@ export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[
       unwrapper.dataKeys.get(text) ?? new Uint8Array(await gathered(decrypter.decrypt(streamed(wrapped))));
     return cached(unwrapper.dataKeys, text, maxDataKeys, () => dataKey);
   } catch (error) {
-    throw new RelightError("WRONG_KEY", "none of the available keys opens this part of the repository", {
+    throw new RelightError("WRONG_KEY", "none of the available keys can decrypt this repository object", {
       cause: error,
     });
   }

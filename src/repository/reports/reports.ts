@@ -29,7 +29,7 @@ export async function writeReport(repository: Reports, kind: string, content: ob
   // Names give the order, so a report's name follows the last one even if the clock has gone back.
   const place = new Date(Math.max(now.getTime(), Number(timeOf(last?.id ?? "") ?? 0) + 1));
   const report = reportName(`${reportPrefix}${snapshotId(place)}-${kind}`, now);
-  if (report === undefined) throw new RangeError(`"${kind}" is not a kind of report`);
+  if (report === undefined) throw new RangeError(`unknown report type "${kind}"`);
   await repository.writeNote(report.name, content);
   return report;
 }

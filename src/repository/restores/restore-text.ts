@@ -8,26 +8,24 @@ export function restoreText(record: RestoreRecord): string {
   const { action, returned, after, source, isElsewhere, stream, movedConsumers = [] } = record;
   const moved = shortNameList(movedConsumers.map((name) => `"${name}"`));
   if (moved && returned === 0)
-    return `${movedConsumers.length === 1 ? `consumer ${moved} was` : `consumers ${moved} were`} put back`;
+    return `restored the position of ${movedConsumers.length === 1 ? "consumer" : "consumers"} ${moved}`;
   const noun = action !== "keys" ? "message" : stream.startsWith("OBJ_") ? "object" : "key";
   const what = {
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,
-    merge: `${countText(returned, noun)} came back, and the stream then had ${groupDigits(after.messages)}`,
+    merge: `${countText(returned, noun)} merged (${groupDigits(after.messages)} in total)`,
     append: `${countText(returned, noun)} appended`,
-    keys: `${countText(returned, noun)} written back`,
+    keys: `${countText(returned, noun)} restored`,
   }[action];
-  return `${what}${source ? `, from ${source}` : ""}${isElsewhere ? ", on other servers than those backed up" : ""}`;
+  return `${what}${source ? ` from ${source}` : ""}${isElsewhere ? " (on different servers than the backup source)" : ""}`;
 }
 
 /** What a stream lacks since a restore of its tail. Pure. */
 export function tailText({ missing, firstSequence, backups }: RestoredTail): string {
   const amount =
-    missing === null
-      ? "the older messages are"
-      : `${countText(missing, "older message")} ${missing === 1 ? "is" : "are"}`;
+    missing === null ? "older messages are" : `${countText(missing, "older message")} ${missing === 1 ? "is" : "are"}`;
   const backup = timeText(backups.at(-1) ?? "");
-  return `it was restored from sequence ${groupDigits(firstSequence)} on, and ${amount} only in its backup of ${backup}`;
+  return `the stream was restored starting at sequence ${groupDigits(firstSequence)}; ${amount} only in the backup from ${backup}`;
 }
 
 /** One merge brings back the history of all tails of a stream, unless a chosen point in time has given up what came later. Pure. */

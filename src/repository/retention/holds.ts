@@ -142,8 +142,10 @@ export async function releaseSnapshot(
   const [id] = matching;
   if (id === undefined || matching.length > 1) {
     const message =
-      id === undefined ? `no snapshot "${wanted}" is held` : `${matching.length} held snapshots match "${wanted}"`;
-    const hint = held.length === 0 ? "No snapshot is held." : `These are held: ${held.join(", ")}`;
+      id === undefined
+        ? `no snapshot on hold matches "${wanted}"`
+        : `${matching.length} snapshots on hold match "${wanted}"`;
+    const hint = held.length === 0 ? "No snapshots are on hold." : `Snapshots on hold: ${held.join(", ")}`;
     throw new RelightError("SNAPSHOT_NOT_FOUND", message, { hint });
   }
   if (dryRun) return id;
@@ -151,7 +153,10 @@ export async function releaseSnapshot(
   for (const object of listed.get(id)?.toReversed() ?? []) {
     await catalogue.deleting.delete(object.name).catch((cause: unknown) => {
       if (!isRelightError(cause, "DELETION_REFUSED")) throw cause;
-      throw new RelightError(cause.code, `${id} is still held. ${cause.message}`, { cause, hint: cause.hint });
+      throw new RelightError(cause.code, `failed to release the hold on snapshot ${id}: ${cause.message}`, {
+        cause,
+        hint: cause.hint,
+      });
     });
   }
   return id;

@@ -90,7 +90,10 @@ describe("a store that refuses deletions", () => {
     await forgetSnapshots(repository, { last: 2 });
     assert.deepEqual(await lockedAfterPrune(), [true, false, true]);
 
-    await assert.rejects(releaseSnapshot(repository, held), { code: "DELETION_REFUSED", message: /is still held/ });
+    await assert.rejects(releaseSnapshot(repository, held), {
+      code: "DELETION_REFUSED",
+      message: /failed to release the hold/,
+    });
     assert.ok((await heldSnapshots(repository)).has(held));
     assert.ok(!locked.some((name) => /hold-|pending-|unwanted-/.test(name)));
   });

@@ -57,18 +57,26 @@ export function checkPolicy(policy: ForgetPolicy): void {
   const counts = { last: count, hourly: count, daily: count, weekly: count, monthly: count, yearly: count };
   const rules = { ...counts, withinMs: milliseconds, momentsMs: milliseconds };
   const list = {
-    description: 'an array of rules, each with a "match"',
+    description: 'an array of rules, each with a "match" property',
     fits: (value: unknown) => Array.isArray(value) && value.every((item) => typeof item?.match === "string"),
   };
-  checkOptions("the policy", policy, { ...rules, only: strings, streams: strings, perStream: list, atLeast: list });
+  checkOptions("the retention policy", policy, {
+    ...rules,
+    only: strings,
+    streams: strings,
+    perStream: list,
+    atLeast: list,
+  });
   for (const streamRules of [...(policy.perStream ?? []), ...(policy.atLeast ?? [])])
-    checkOptions("the rules of a stream", streamRules, { ...rules, match: optionType.any });
+    checkOptions("a per-stream retention rule", streamRules, { ...rules, match: optionType.any });
   const fault = policyFault(policy);
   if (fault === undefined) return;
   const message =
-    fault === "both" ? 'the policy has both "only" and rules' : "the policy has no rule that keeps snapshots";
+    fault === "both"
+      ? 'the retention policy cannot combine "only" with other rules'
+      : "the retention policy has no rules and would keep no snapshots";
   throw new RelightError("USAGE", message, {
-    hint: "Pass rules such as { last: 10, daily: 14 }, or name snapshots: { only: [id] }.",
+    hint: "Pass rules such as { last: 10, daily: 14 }, or specify snapshots with { only: [id] }.",
   });
 }
 

@@ -99,6 +99,6 @@ const between = (earlier?: SnapshotName, later?: SnapshotName): number => Number
 /** A sentence without its full stop. */
 export function lateShardText({ shard, lastAt, lacksBackup }: LateShard): string {
   const name = `shard ${shardText(shard)}`;
-  if (lastAt) return `${name} has made no backup since ${timeText(lastAt.toISOString())}, but others have`;
-  return `${name} has made no backup yet, so its streams ${lacksBackup ? "may have none" : "have only older ones"}`;
+  if (lastAt) return `${name} is behind the other shards: its last backup was at ${timeText(lastAt.toISOString())}`;
+  return `${name} has not run a backup yet, so its streams ${lacksBackup ? "may have no backups" : "have only older backups"}`;
 }

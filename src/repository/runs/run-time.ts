@@ -28,20 +28,21 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   await timeline?.correct([]);
   const last = newest.at(-1)?.time ?? new Date(0);
   const next = new Date(Math.max(storeTime.getTime(), last.getTime() + 1));
-  const store = `the store's clock says ${storeTime.toISOString()}`;
+  const store = `the storage clock (${storeTime.toISOString()})`;
   if (timeline === undefined || !isInFuture(last, storeTime)) {
     const host = currentDate();
     const differ = isInFuture(storeTime, host) || isInFuture(host, storeTime);
-    const warning = differ ? `${store}, but this computer's says ${host.toISOString()}` : undefined;
+    const warning = differ ? `${store} differs from the local clock (${host.toISOString()})` : undefined;
     return { started: next, storeTime, warning };
   }
-  const behind = `${store}, which is before the last backup`;
+  const behind = `${store} is earlier than the last backup`;
   const other = currentDate() > last ? currentDate() : await serverClock?.();
-  if (other && other > last) return { started: other, storeTime, warning: `${behind}; another clock dates this one` };
+  if (other && other > last)
+    return { started: other, storeTime, warning: `${behind}; using the local or NATS server clock for this snapshot` };
   const names = await catalogue.snapshots();
   const future = names.filter(({ time }) => time >= storeTime);
   if (await wasTimeRight(timeline, future, storeTime)) {
-    return { started: next, storeTime, warning: `${behind}; this one is dated just after that` };
+    return { started: next, storeTime, warning: `${behind}; this snapshot is timestamped just after the last backup` };
   }
   const after = names.at(-future.length - 1)?.time.getTime() ?? 0;
   const moves = await placeBetween(timeline, future, { after, before: storeTime.getTime() });
@@ -50,7 +51,7 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   return {
     started: new Date(Math.max(storeTime.getTime(), moved.getTime() + 1)),
     storeTime,
-    warning: `a clock that was ahead has dated ${countText(future.length, "snapshot")} in the future; ${future.at(-1)?.id} now counts as made at ${moved.toISOString()}`,
+    warning: `found ${countText(future.length, "snapshot")} with a future timestamp due to clock skew; the time of ${future.at(-1)?.id} was corrected to ${moved.toISOString()}`,
   };
 }
 

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
+import { countText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
@@ -284,9 +285,13 @@ export class Run implements AsyncDisposable {
     );
     lost.push(...(await findTrimmedAway(this.#repository, snapshot.streams, this.shard)));
     if (lost.length === 0) return;
-    throw new RelightError("PACKS_PRUNED", `${lost.length} packs were pruned while the backup ran`, {
-      context: { packs: lost },
-    });
+    throw new RelightError(
+      "PACKS_PRUNED",
+      `a concurrent prune deleted ${countText(lost.length, "pack")} that this backup needs`,
+      {
+        context: { packs: lost },
+      },
+    );
   }
 }
 

@@ -153,7 +153,7 @@ describe("a repository whose clock is wrong for a while", () => {
     const { stream, repository, backUp } = await begin();
     const target = await story.init(new DiskStore(story.server.path(`${stream}-copy`)));
     await backUp();
-    assert.match((await backUp(year)).clockWarning ?? "", /the store's clock says/);
+    assert.match((await backUp(year)).clockWarning ?? "", /the storage clock/);
     await copySnapshots(repository, target, { tool });
     await story.server.session.api.request(`STREAM.PURGE.${stream}`);
     assert.match((await backUp()).clockWarning ?? "", /dated 1 snapshot in the future/);

@@ -41,8 +41,8 @@ export function siteNamed(sites: readonly KnownSite[], name: string): KnownSite 
   const found = there.find((site) => site.name === name);
   if (found) return found;
   const names = there.filter(({ version, stays }) => version > 0 || stays.length > 0).map((site) => site.name);
-  const others = names.length > 0 ? `, only ${nameList(names)}` : "";
-  throw new RelightError("SITE_NOT_FOUND", `the repository has no site "${name}"${others}`, {
+  const others = names.length > 0 ? ` (available: ${names.join(", ")})` : "";
+  throw new RelightError("SITE_NOT_FOUND", `site "${name}" not found in the repository${others}`, {
     context: { site: name },
   });
 }
@@ -100,7 +100,7 @@ export async function pickSite(
   const going = sites.filter((site) => isInService(site, all));
   const [only, second] = going.length > 0 ? going : sites;
   if (only && !second) return only;
-  throw unclearSite(`the repository has several sites: ${nameList(sites.map(({ name }) => name))}`, [
+  throw unclearSite(`the repository contains multiple sites: ${nameList(sites.map(({ name }) => name))}`, [
     only as KnownSite,
     ...sites.filter((one) => one !== only),
   ]);
@@ -109,5 +109,5 @@ export async function pickSite(
 export const unclearSite = (message: string, sites: readonly KnownSite[]): RelightError =>
   new RelightError("SITE_UNCLEAR", message, {
     context: { sites: sites.map(({ name }) => name) },
-    hint: hintWith`Add ${Flag.site} and a name, such as ${Flag.site} ${sites[0]?.name ?? "prod"}. To see the sites: ${suggested`relight site ls`}`,
+    hint: hintWith`Select a site, for example with ${Flag.site} ${sites[0]?.name ?? "prod"}. To list the sites, run: ${suggested`relight site ls`}`,
   });

@@ -47,22 +47,23 @@ export const doubtAbout = (sites: readonly KnownSite[], site: KnownSite): OpenQu
 /** A sentence without its full stop. Pure. */
 export function questionText({ kind, asker, other, displacedAt, name, rivals }: OpenQuestion): string {
   const servers = serversText(currentServers(asker));
-  if (kind === "name") return `an agent's file says "site: ${name}", but ${servers} is site ${asker.name}`;
+  if (kind === "name")
+    return `an agent is configured with "site: ${name}", but ${servers} belongs to site ${asker.name}`;
   if (kind === "new" || other === undefined) {
-    const instead = other ? `, and not as ${other.name}` : ", which is new in this repository";
-    return `an agent backs up ${servers} as site ${asker.name}${instead}`;
+    const instead = other ? ` instead of ${other.name}` : ", which is new to this repository";
+    return `an agent is backing up ${servers} as site ${asker.name}${instead}`;
   }
   const holder = serversText(currentServers(other));
   const [first, second] = displacedAt
     ? [
         `has been backed up as ${other.name} since ${timeText(displacedAt)}`,
-        `was ${other.name} before that, and is back`,
+        `was previously ${other.name} and is back online`,
       ]
-    : [`has been ${other.name} so far`, "has come since"];
+    : [`has been backed up as ${other.name} so far`, "is new"];
   return (
-    `there are two claims to site ${other.name}. The first, ${holder}, ${first}. ` +
-    `The second, ${servers}, ${second}. Its backups are kept apart, as site ${asker.name}` +
-    (rivals.length > 0 ? `. Besides those, the servers of ${nameList(rivals)} claim to be ${other.name}` : "")
+    `two sets of servers identify as site ${other.name}. The first (${holder}) ${first}. ` +
+    `The second (${servers}) ${second}, and is backed up separately as site ${asker.name}` +
+    (rivals.length > 0 ? `. The servers of ${nameList(rivals)} also identify as ${other.name}` : "")
   );
 }
 
@@ -70,29 +71,33 @@ export function questionText({ kind, asker, other, displacedAt, name, rivals }: 
 export function questionHint(question: OpenQuestion): Hint {
   const answers = answersTo(question);
   if (question.rivals.length === 0) return answers;
-  return hintWith`${answers}. Either answer ends the other claims too, so read those first: ${suggested`relight site ls`}`;
+  return hintWith`${answers}. Either command also resolves the other conflicts for this site, so review them first: ${suggested`relight site ls`}`;
 }
 
 function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion): Hint {
   const keep = suggested`relight site keep ${kind === "claim" ? other?.name : asker.name}`;
   if (kind === "name") {
-    return hintWith`Write "site: ${asker.name}" into that file, or correct its address, and restart the agent. If ${name} no longer needs that agent, stop it and run: ${keep}`;
+    return hintWith`Set "site: ${asker.name}" or correct the server URL in the agent's configuration file, then restart the agent. If ${name} no longer needs the agent, stop the agent and run: ${keep}`;
   }
   if (other === undefined) {
-    return hintWith`If it is a site of its own: ${keep}. If it has replaced another one, give that site's name to relight site move, with ${Flag.toOtherSite} ${asker.name}.`;
+    return hintWith`If ${asker.name} is a separate site, run: ${keep}. If it replaces an existing site, run relight site move with the old site's name and ${Flag.toOtherSite} ${asker.name}.`;
   }
   const move = suggested`relight site move ${other.name} --to ${asker.name}`;
-  const effect = displacedAt ? " (this sets the first's snapshots aside)" : "";
+  const effect = displacedAt ? " (the first set's snapshots will be set aside)" : "";
   if (kind === "claim" && serversText(currentServers(asker)) === serversText(currentServers(other)) && !displacedAt)
-    return hintWith`Both have one name and one address. Only if they are two installations, and the first is ${other.name}: ${keep}. If the servers were just restarted, or the second is ${other.name}: ${move}`;
+    return hintWith`Both sets of servers have the same name and address. Only if they are separate installations and the first is ${other.name}, run: ${keep}. If the servers were just restarted or the second is ${other.name}, run: ${move}`;
   return kind === "claim"
-    ? hintWith`If the first is ${other.name}: ${keep}. If the second is${effect}: ${move}`
-    : hintWith`If it is a site of its own: ${keep}. Only if it has replaced ${other.name}: ${move}`;
+    ? hintWith`To keep the first set of servers as ${other.name}, run: ${keep}. To switch to the second set${effect}, run: ${move}`
+    : hintWith`If ${asker.name} is a separate site, run: ${keep}. Only if it replaces ${other.name}, run: ${move}`;
 }
 
 /** `what` cannot be done before the answer: "an undo". Pure. */
 export const undecided = (question: OpenQuestion, what?: string): RelightError =>
-  new RelightError("SITE_UNDECIDED", `${what ? `${what} needs a decision, because ` : ""}${questionText(question)}`, {
-    context: { site: question.other?.name, claimant: question.asker.name },
-    hint: questionHint(question),
-  });
+  new RelightError(
+    "SITE_UNDECIDED",
+    `${what ? `${what} is blocked by a site conflict: ` : ""}${questionText(question)}`,
+    {
+      context: { site: question.other?.name, claimant: question.asker.name },
+      hint: questionHint(question),
+    },
+  );

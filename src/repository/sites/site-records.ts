@@ -117,9 +117,13 @@ interface Layer extends Pick<StoredSite, "parts"> {
 export async function readStoredSite(repository: Sites, id: string): Promise<StoredSite> {
   const stored = (await repository.readNote(`${sitePrefix}${id}`)) as StoredSite;
   if (stored.formatVersion === 1) return stored;
-  throw new RelightError("REPOSITORY_DAMAGED", `${sitePrefix}${id} has the format version ${stored.formatVersion}`, {
-    hint: "Upgrade Relight.",
-  });
+  throw new RelightError(
+    "REPOSITORY_DAMAGED",
+    `${sitePrefix}${id} has unsupported format version ${stored.formatVersion}`,
+    {
+      hint: "Upgrade Relight.",
+    },
+  );
 }
 
 async function readLayers(repository: Sites, id: string): Promise<readonly Layer[]> {

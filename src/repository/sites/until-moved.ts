@@ -29,7 +29,7 @@ export function untilMoved(repository: OfSite, onMoved?: (error: RelightError) =
     if (now && hasMovedSince(site, now)) {
       const error = new RelightError(
         "SITE_CHANGED",
-        `site ${site.name} has moved, or another one has taken its servers`,
+        `site ${site.name} was moved, or its servers now belong to another site`,
       );
       onMoved?.(error);
       throw error;

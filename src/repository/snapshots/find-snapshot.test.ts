@@ -20,7 +20,7 @@ describe("a time in place of a snapshot", () => {
   it("must be the time of exactly one snapshot where that is asked for", async () => {
     assert.equal(await idAt("03:10:00", true), "a");
     assert.equal(await idAt("04:00:00.100", true), "b");
-    await assert.rejects(idAt("03:30:00", true), { ...notFound, hint: /The last one up to then is a\./ });
+    await assert.rejects(idAt("03:30:00", true), { ...notFound, hint: /The latest snapshot up to that time is a\./ });
     await assert.rejects(idAt("04:00:00", true), notFound);
   });
 });

@@ -25,7 +25,7 @@ export async function findSnapshot(
   const [name] = matching;
   if (name !== undefined && matching.length === 1) return name;
   const message =
-    matching.length > 1 ? `${matching.length} snapshots match "${wanted}"` : `there is no snapshot "${wanted}"`;
+    matching.length > 1 ? `${matching.length} snapshots match "${wanted}"` : `snapshot "${wanted}" not found`;
   const hint = all.length === 0 && catalogue.store ? await emptiedHint(catalogue.store, "snapshots/") : undefined;
   throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted }, hint });
 }
@@ -40,10 +40,14 @@ async function lastBackupUpTo(catalogue: Snapshots, last: SnapshotName, wanted: 
   for (const name of (await catalogue.snapshots()).toReversed()) {
     if (name.time <= last.time && name.id !== last.id && !(await isSafety(name))) return name;
   }
-  throw new RelightError("SNAPSHOT_NOT_FOUND", `there is no backup "${wanted}", only what restores have saved`, {
-    context: { snapshot: wanted },
-    hint: `Name a safety snapshot by its id. The last one is ${last.id}.`,
-  });
+  throw new RelightError(
+    "SNAPSHOT_NOT_FOUND",
+    `no regular snapshot matches "${wanted}": only safety backups were found`,
+    {
+      context: { snapshot: wanted },
+      hint: `To use a safety backup, specify its snapshot ID. The latest is ${last.id}.`,
+    },
+  );
 }
 
 function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): SnapshotName {
@@ -53,11 +57,13 @@ function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): S
   const [last, exact] = [earlier.at(-1), earlier.filter(({ time }) => time >= at)];
   const snapshot = at.toISOString();
   if (!last)
-    throw new RelightError("SNAPSHOT_NOT_FOUND", `there is no snapshot up to ${snapshot}`, { context: { snapshot } });
+    throw new RelightError("SNAPSHOT_NOT_FOUND", `no snapshot found at or before ${snapshot}`, {
+      context: { snapshot },
+    });
   if (!isExact || exact.length === 1) return last;
-  throw new RelightError("SNAPSHOT_NOT_FOUND", `${exact.length || "no"} snapshots have the time ${snapshot}`, {
+  throw new RelightError("SNAPSHOT_NOT_FOUND", `${exact.length || "no"} snapshots match the timestamp ${snapshot}`, {
     context: { snapshot },
-    hint: `Name the snapshot by its id or its exact time. The last one up to then is ${last.id}.`,
+    hint: `Specify the snapshot ID or exact timestamp. The latest snapshot up to that time is ${last.id}.`,
   });
 }
 

@@ -15,7 +15,7 @@ export interface LossRecord {
   /** When that run ended. The ids of the alarm and of its incident derive from this time and from `kind`. */
   readonly detectedAt: string;
   readonly kind: LossKind;
-  /** The run's evidence, as a clause that starts with "it" or "the stream". */
+  /** The run's evidence, as a clause that is about the stream. */
   readonly text: string;
   readonly audit?: AuditEvidence | undefined;
 }
@@ -46,17 +46,17 @@ export function summarizeEvents(events: readonly [AuditEvent, ...AuditEvent[]]):
   return { kind, at, client, messages, ...(subjects && { subjects }), ...(events.length > 1 && { isRepeated: true }) };
 }
 
-/** A clause that starts with "it" or "the stream". It names the request if that is known. */
+/** A clause that is about the stream. It names the request if that is known. */
 export function lossText({ kind, text, audit }: LossRecord): string {
   if (!audit) return text;
-  return kind === "created-anew" ? `${text}. The old stream ${auditText(audit)}` : `it ${auditText(audit)}`;
+  return kind === "created-anew" ? `${text}. The old stream ${auditText(audit)}` : `the stream ${auditText(audit)}`;
 }
 
 /** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
 export function auditText({ kind, at, client, messages = 0, subjects, isRepeated, jobs }: AuditEvidence): string {
   const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
   if (kind === "delete") return `was deleted ${request}`;
-  const repeats = isRepeated ? "several times, first " : "";
+  const repeats = isRepeated ? "multiple times, starting " : "";
   const scope = subjects ? ` from ${shortNameList(subjects.map(quoted), 3)}` : "";
   return `was purged ${repeats}${request}: ${countText(messages, "message")} removed${scope}${unsavedText(messages, jobs)}`;
 }
@@ -66,8 +66,8 @@ export const isNotable = (count: number, purged: number): boolean => count > 0 &
 
 function unsavedText(purged: number, jobs: PurgedJobs | undefined): string {
   if (!jobs || !isNotable(jobs.maxUnsaved, purged)) return "";
-  if (jobs.minUnsaved === purged) return ". No backup has any of them";
-  return `. The backups lack ${jobs.minUnsaved < jobs.maxUnsaved ? "up to " : ""}${groupDigits(jobs.maxUnsaved)} of them`;
+  if (jobs.minUnsaved === purged) return ". None of the purged messages were backed up";
+  return `. Purged messages not in any backup: ${jobs.minUnsaved < jobs.maxUnsaved ? "up to " : ""}${groupDigits(jobs.maxUnsaved)}`;
 }
 
 /** ` by user "deploy"`, or nothing if the server has not named the client. */

@@ -44,7 +44,7 @@ export class SegmentSieve {
   keep(segment: Segment, content: Uint8Array, wanted: SequenceRanges): Omit<CutSegment, "marks"> {
     const { pack, offset, length: _length, ...about } = segment;
     const damaged = (): RelightError => {
-      const message = `messages ${about.first} to ${about.last} in ${objectOf(pack)} are not what was stored`;
+      const message = `checksum mismatch for messages ${about.first} to ${about.last} in ${objectOf(pack)}`;
       return new RelightError("REPOSITORY_DAMAGED", message, { context: { pack, offset } });
     };
     if (this.#stored.ofSegment(content) !== about.name) throw damaged();

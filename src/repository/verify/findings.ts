@@ -39,7 +39,7 @@ export function findingsText(found: {
   const { damages, unavailable = [] } = found;
   const others = unavailable.map(
     ({ code, objects }) =>
-      `${countText(objects.length, "object")} ${code === "OBJECT_ARCHIVED" ? "archived" : "not read"}`,
+      `${countText(objects.length, "object")} ${code === "OBJECT_ARCHIVED" ? "archived" : "unreadable"}`,
   );
   return [...(damages.length > 0 ? [`${countText(damages.length, "object")} damaged`] : []), ...others].join(", ");
 }
@@ -55,7 +55,7 @@ export function toFinding(error: unknown, object: string): Finding {
   if (isRelightError(error, "WRONG_KEY")) throw error;
   const { code, message, hint } = asRelightError(error);
   if (code === "STORE_FAILED" || isRefusal(error)) return { code, object, text: message, hint };
-  const text = error instanceof TypeError ? error.message : message.replace(object, "it");
+  const text = error instanceof TypeError ? error.message : message.replace(object, "object");
   return { code: code === "INTERNAL" ? "REPOSITORY_DAMAGED" : code, object, text };
 }
 

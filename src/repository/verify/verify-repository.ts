@@ -151,18 +151,18 @@ async function findAbsence(
   pack: PackObject | undefined,
   segments: Iterable<Segment>,
 ): Promise<string | undefined> {
-  if (pack === undefined) return "it is missing";
+  if (pack === undefined) return "object is missing";
   const [oldest = pack] = pack.objects ?? [];
   if (!isTrimmed(oldest)) {
     const end = [...segments].reduce((most, { offset, length }) => Math.max(most, offset + length), 0);
     return oldest.bytes < end
-      ? `it has ${groupDigits(oldest.bytes)} bytes, and should have ${groupDigits(end)}`
+      ? `object is truncated: expected ${groupDigits(end)} bytes but found ${groupDigits(oldest.bytes)}`
       : undefined;
   }
   try {
     const available = await readAvailableBytes(store, pack);
     const lacksSegment = [...segments].some((segment) => packBytesOf(segment).difference(available).count > 0);
-    return lacksSegment ? `${oldest.name} lacks a segment that a backup needs` : undefined;
+    return lacksSegment ? `${oldest.name} is missing a segment that a backup requires` : undefined;
   } catch (error) {
     if (isRelightError(error, "REPOSITORY_DAMAGED")) return error.message;
     // A prune has replaced the generation since the listing.
@@ -173,7 +173,7 @@ async function findAbsence(
 
 function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {
   if (overwritten === undefined) return [];
-  const text = `somebody put another version over it at ${timeText(overwritten.toISOString())}; the original is read instead`;
+  const text = `object was overwritten at ${timeText(overwritten.toISOString())}; using the original version`;
   return [{ code: "OBJECT_OVERWRITTEN", object: name, text }];
 }
 
@@ -232,7 +232,7 @@ const bytesOf = (segments: ReadonlyMap<number, Segment> | undefined): number =>
 function checkSegment(repository: Repository, segment: Segment, content: Uint8Array, reader: SegmentReader): number {
   const messages = reader.read(content, () => {});
   if (messages === segment.messages && repository.hash.ofSegment(content) === segment.name) return messages;
-  throw new TypeError(`messages ${segment.first} to ${segment.last} are not what was stored`);
+  throw new TypeError(`checksum mismatch for messages ${segment.first} to ${segment.last}`);
 }
 
 /** Where those segments of a pack begin that are not what was stored. */
