@@ -3,6 +3,7 @@ import { isoTime } from "../formats/directory/archive-facts.ts";
 import { type ConsumerState, pendingAcks, redelivered } from "../formats/filestore/consumer-state.ts";
 import { type Description, describeConsumer, describeState } from "../formats/natsarc/encode-natsarc.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../jetstream/api-types.ts";
+import { countText } from "../text/text.ts";
 
 /** Facts about the messages that were read. */
 export interface CapturedContent {
@@ -76,8 +77,8 @@ export function rolledBackNotes(consumers: readonly ConsumerInfo[]): string[] {
     .filter((info) => info.num_ack_pending > 0)
     .map(
       (info) =>
-        `consumer "${info.name}" had ${info.num_ack_pending} unacknowledged messages, and servers do not say which ones: ` +
-        `a restore delivers again from sequence ${info.ack_floor.stream_seq + 1}`,
+        `consumer "${info.name}" had ${countText(info.num_ack_pending, "unacknowledged message")}, which the server does not list individually. ` +
+        `After a restore, messages will be redelivered from sequence ${info.ack_floor.stream_seq + 1}`,
     );
 }
 

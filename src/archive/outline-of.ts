@@ -13,7 +13,7 @@ export function outlineOf(path: string, kernels: Kernels): ArchiveOutline | unde
       const bytes = buffer.subarray(0, length);
       for (let have = 0; have < length; ) {
         const count = readSync(source, bytes, have, length - have, at + have);
-        if (count === 0) throw new RelightError("ARCHIVE_DAMAGED", "the file became shorter while it was read");
+        if (count === 0) throw new RelightError("ARCHIVE_DAMAGED", "the file was truncated while it was being read");
         have += count;
       }
       return bytes;

@@ -27,7 +27,7 @@ export async function packSnapshot(
 ): Promise<{ bytes: number; stream: string }> {
   const meta = given.find((file) => file.name === "meta.inf");
   if (!meta) {
-    throw new RelightError("BACKUP_INVALID", `${source} holds no meta.inf: it is not a stream's directory`, {
+    throw new RelightError("BACKUP_INVALID", `${source} is not a stream directory: meta.inf not found`, {
       context: { path: source },
     });
   }
@@ -70,8 +70,8 @@ async function* snapshotOf(files: readonly KeptFile[]): AsyncGenerator<Uint8Arra
 function streamName(text: string, source: string): string {
   const name = jsonIn<{ name?: unknown } | null>(text)?.name;
   if (typeof name === "string") return name;
-  throw new RelightError("ARCHIVE_DAMAGED", `${source}: meta.inf does not name a stream`, {
+  throw new RelightError("ARCHIVE_DAMAGED", `${source}: meta.inf does not contain a stream name`, {
     context: { path: source },
-    hint: "Create a stream with the same name and settings on any server, and copy its meta.inf and meta.sum here.",
+    hint: "Create a stream with the same name and settings on any server, then copy its meta.inf and meta.sum into this directory.",
   });
 }

@@ -12,6 +12,7 @@ import { Kernels } from "../formats/kernels/kernels.ts";
 import { isLasting } from "../jetstream/held-consumer.ts";
 import { clockOf, type EventContext } from "../system/context.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
+import { countText, groupDigits } from "../text/text.ts";
 import { archivedConsumers } from "./captured-state.ts";
 import { ArchiveCheck } from "./check/archive-check.ts";
 import { readFrom } from "./format-of.ts";
@@ -120,7 +121,7 @@ function factsOfManifest({ manifest }: StoredStream, expiredBefore: bigint | und
 export function wrongHash(stored: StoredStream): RelightError {
   return new RelightError(
     "ARCHIVE_DAMAGED",
-    `${stored.archive} has changed since it was verified: its SHA-256 differs`,
+    `SHA-256 checksum mismatch: ${stored.archive} has changed since it was verified`,
     {
       context: { path: stored.archive },
     },
@@ -129,9 +130,9 @@ export function wrongHash(stored: StoredStream): RelightError {
 
 /** The error if there is no configuration. A v2 archive does not contain it. */
 export function noConfiguration({ path }: StoredStream): RelightError {
-  return new RelightError("BACKUP_INVALID", `${path} has no stream configuration`, {
+  return new RelightError("BACKUP_INVALID", `no stream configuration found in ${path}`, {
     context: { path },
-    hint: "The configuration of a v2 archive is in backup.json next to it: pass the directory that has both. Commands that only read messages do not need it.",
+    hint: "Specify the directory that contains both the v2 archive and backup.json, which stores the stream configuration. Commands that only read messages do not require backup.json.",
   });
 }
 
@@ -154,7 +155,7 @@ export function sameAsProven({ archive, manifest }: StoredStream, messages: numb
   if (!manifest || manifest.content.messages === messages) return;
   throw new RelightError(
     "ARCHIVE_DAMAGED",
-    `${archive} has ${messages} messages, but had ${manifest.content.messages} when it was verified`,
+    `${archive} has changed since it was verified: expected ${countText(manifest.content.messages, "message")} but found ${groupDigits(messages)}`,
     { context: { path: archive } },
   );
 }

@@ -40,7 +40,9 @@ export async function readBackup(path: string, options: ReadBackupOptions = {}):
     throw new RelightError("BACKUP_NOT_FOUND", `${path} does not exist`, {
       cause: error,
       context: { path },
-      hint: replaced ? `A backup was killed while it replaced the older one, which is now ${replaced}` : undefined,
+      hint: replaced
+        ? `A backup was interrupted while replacing this directory. The previous backup is at ${replaced}`
+        : undefined,
     });
   }
   if (info.isFile()) return [await readSingleFile(path, info.size, options)];
@@ -66,9 +68,9 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
   try {
     names = (await readdir(path)).sort();
   } catch (error) {
-    throw new RelightError("BACKUP_NOT_FOUND", `${path} is not a directory that can be read`, {
+    throw new RelightError("BACKUP_NOT_FOUND", `${path} is not a readable directory`, {
       cause: error,
-      hint: "Name the directory of the backups. If it is packed into a file, unpack that first.",
+      hint: "Specify the backup directory. If the backups are in a compressed file, extract the file first.",
     });
   }
   if (names.includes(backupJsonName))
@@ -89,14 +91,10 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
     try {
       if (inside.includes(backupJsonName)) streams.push(await readStreamDirectory(child, inside, options));
       else if (inside.some((file) => (archiveNames as readonly string[]).includes(file))) {
-        throw new RelightError(
-          "BACKUP_INVALID",
-          `${child} holds an archive without ${backupJsonName}: it was never finished`,
-          {
-            context: { path: child },
-            hint: "Move it out of the way to restore the others.",
-          },
-        );
+        throw new RelightError("BACKUP_INVALID", `${child} is an incomplete backup: ${backupJsonName} is missing`, {
+          context: { path: child },
+          hint: "Move the incomplete backup to another directory to restore the remaining streams.",
+        });
       }
     } catch (error) {
       if (!(error instanceof RelightError)) throw error;
@@ -108,10 +106,10 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
     const store = await readStore(path);
     if (store.length > 0) return { streams: store, failures, passedOver };
     const configLayout = names.some((name) => /^stream_.*\.json$/.test(name));
-    throw new RelightError("BACKUP_NOT_FOUND", `${path} holds no stream backup`, {
+    throw new RelightError("BACKUP_NOT_FOUND", `no stream backup found in ${path}`, {
       context: { path },
       hint: configLayout
-        ? `This is the configuration layout: use ${shellCommand`relight account restore ${path}`}`
+        ? `This is a configuration backup. Restore it with ${shellCommand`relight account restore ${path}`}`
         : undefined,
     });
   }
@@ -140,7 +138,7 @@ async function withoutSafetyBackups(
 
 /** A note about ignored safety backups. Pure. */
 export const passedOverNotes = (names: readonly string[]): readonly string[] =>
-  names.length === 0 ? [] : [`ignored safety backups of earlier restores: ${names.join(", ")}`];
+  names.length === 0 ? [] : [`ignored safety backups from earlier restores: ${names.join(", ")}`];
 
 const holdsBackup = async (path: string): Promise<boolean> =>
   (await readdir(path).catch((): string[] => [])).includes(backupJsonName);
@@ -153,12 +151,14 @@ async function readStreamDirectory(
   const found = archiveNames.filter((name) => names.includes(name));
   const [name] = found;
   if (name === undefined) {
-    throw new RelightError("BACKUP_INVALID", `${path} holds ${backupJsonName} but no archive`, { context: { path } });
+    throw new RelightError("BACKUP_INVALID", `${path} contains ${backupJsonName} but no archive`, {
+      context: { path },
+    });
   }
   if (found.length > 1) {
-    throw new RelightError("BACKUP_INVALID", `${path} holds two archives: ${found.join(" and ")}`, {
+    throw new RelightError("BACKUP_INVALID", `${path} contains two archives: ${found.join(" and ")}`, {
       context: { path },
-      hint: `Remove the one that does not belong to ${backupJsonName}.`,
+      hint: `Remove the archive that does not match ${backupJsonName}.`,
     });
   }
   const jsonPath = join(path, backupJsonName);
@@ -174,8 +174,8 @@ async function readStreamDirectory(
       context: { path },
       hint:
         manifest.stream === config.name
-          ? `The archive has to be called ${manifest.archive.name}.`
-          : `If you changed the name, set it back to "${manifest.stream}" and restore with ${shellCommand`--as ${config.name}`}.`,
+          ? `Rename the archive to ${manifest.archive.name}.`
+          : `If you edited the stream name, change it back to "${manifest.stream}" and restore with ${shellCommand`--as ${config.name}`}.`,
     });
   }
   const described = manifest?.files.find((file) => file.name === backupJsonName);
@@ -186,10 +186,10 @@ async function readStreamDirectory(
   if (fields.length > 0) {
     throw new RelightError(
       "BACKUP_INVALID",
-      `${jsonPath} has changed since the backup was made: ${fields.join(", ")}`,
+      `${jsonPath} was modified after the backup (changed fields: ${fields.join(", ")})`,
       {
         context: { path: jsonPath, fields },
-        hint: `To restore with the changed configuration, pass ${shellCommand`--config ${jsonPath}`}. To restore the original one, undo the changes.`,
+        hint: `To restore with the modified configuration, pass ${shellCommand`--config ${jsonPath}`}. Otherwise, revert the changes to the file.`,
       },
     );
   }
@@ -198,7 +198,7 @@ async function readStreamDirectory(
   if (manifest && manifest.archive.bytes !== size && !options.damaged) {
     throw new RelightError(
       "ARCHIVE_DAMAGED",
-      `${archive} has ${size} bytes, but had ${manifest.archive.bytes} when it was verified`,
+      `${archive} has changed since it was verified: expected ${manifest.archive.bytes} bytes but found ${size}`,
       { context: { path: archive } },
     );
   }
@@ -255,7 +255,7 @@ async function readSingleFile(path: string, size: number, options: ReadBackupOpt
     };
   }
   if (!head.equals(gzipMagic)) {
-    throw new RelightError("BACKUP_NOT_FOUND", `${path} is neither a stream archive nor the .tgz of a stream`, {
+    throw new RelightError("BACKUP_NOT_FOUND", `${path} is not a stream archive or a .tgz stream backup`, {
       context: { path },
     });
   }

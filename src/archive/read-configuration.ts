@@ -42,7 +42,7 @@ export async function readConfiguration(directory: string): Promise<Configuratio
       if (entry.type === "stream") streams.set(entry.stream, { config: entry.config as StreamConfig, consumers: [] });
       else if (entry.type === "consumer")
         consumers.push({ stream: entry.stream, name: entry.consumer, config: entry.config });
-      else notes.push(`${name}: stream templates no longer exist in any server that Relight supports`);
+      else notes.push(`${name}: stream templates are not available in any supported nats-server version`);
     } catch (error) {
       if (!isRelightError(error)) throw error;
       bad.push(error);
@@ -58,7 +58,7 @@ export async function readConfiguration(directory: string): Promise<Configuratio
   for (const { stream, ...consumer } of consumers) {
     const owner = streams.get(stream);
     if (owner) owner.consumers.push(consumer);
-    else notes.push(`consumer "${consumer.name}" belongs to "${stream}", which is not in the backup`);
+    else notes.push(`consumer "${consumer.name}" belongs to stream "${stream}", which is not in the backup`);
   }
   const result: StoredConfiguration[] = [];
   for (const [stream, { config, consumers: own }] of streams) {

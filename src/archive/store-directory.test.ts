@@ -23,7 +23,7 @@ describe("a copy of a server's store", { concurrency: 2 }, () => {
       const files = ["A", "B"].map((name) => tarFile(`streams/${name}/meta.inf`, Buffer.from(`{"name":"${name}"}`)));
       writeFileSync(join(directory, "store.tgz"), gzipSync(Buffer.concat([...files, tarEnd()])));
       const [stored = assert.fail()] = await readBackup(join(directory, "store.tgz"));
-      await assert.rejects(openArchive(stored), { code: "BACKUP_INVALID", hint: /Unpack it/ });
+      await assert.rejects(openArchive(stored), { code: "BACKUP_INVALID", hint: /Extract the file/ });
     }));
 
   for (const version of ["2.10", "2.15"]) {

@@ -33,10 +33,10 @@ export async function readStore(path: string): Promise<readonly StoredStream[]> 
   if (accounts.length <= 1) return accounts[0] === undefined ? [] : await readStore(accounts[0].path);
   throw new RelightError(
     "BACKUP_INVALID",
-    `${path} is a copy of a server's store, and holds the streams of ${accounts.length} accounts`,
+    `${path} is a nats-server store directory with streams from ${accounts.length} accounts`,
     {
       context: { path },
-      hint: `Pass one of them: ${accounts.map((one) => shellCommand`${one.path}`).join(", ")}`,
+      hint: `Specify one account directory: ${accounts.map((one) => shellCommand`${one.path}`).join(", ")}`,
     },
   );
 }
@@ -45,16 +45,16 @@ export async function readStore(path: string): Promise<readonly StoredStream[]> 
 export function storeNotes(path: string, streams: readonly StoredStream[]): readonly string[] {
   if (!streams.some(({ container }) => container === "store")) return [];
   return [
-    `${path} is a copy of a server's store, not a backup. It is read like one, but may lack messages if the server ran while it was copied.`,
-    `To make a backup of it: ${shellCommand`relight archive convert ${path} OUT`}`,
+    `${path} is a copy of a nats-server store directory, not a backup. Messages may be missing if the server was running during the copy.`,
+    `To convert the directory to a backup, run: ${shellCommand`relight archive convert ${path} OUT`}`,
   ];
 }
 
 async function readStreamStore(path: string, names: readonly string[]): Promise<StoredStream> {
   if (names.includes("meta.key")) {
-    throw new RelightError("BACKUP_INVALID", `${path} is encrypted by the server that wrote it`, {
+    throw new RelightError("BACKUP_INVALID", `${path} is encrypted with the server's JetStream key`, {
       context: { path },
-      hint: "Start a nats-server with a copy of the whole store and its key, and back up the stream from that server.",
+      hint: "Start nats-server with a copy of the entire store directory and its encryption key, then back up the stream from that server.",
     });
   }
   const files = await storeFiles(path);

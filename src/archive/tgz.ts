@@ -46,7 +46,7 @@ async function* decoded(path: string): AsyncGenerator<Uint8Array> {
 }
 
 /** This is also true with --salvage. */
-const hint = "Use another backup: Relight cannot read a .tgz that cannot be unpacked.";
+const hint = "Use another backup. Relight cannot recover data from a damaged .tgz file.";
 
 /**
  * Converts a .tgz of the older CLI, which contains a stream's directory, into a snapshot that servers accept: with the
@@ -112,7 +112,7 @@ async function unpackFiles(source: string, scratch: string): Promise<KeptFile[]>
     });
   }
   if (!ended) {
-    throw new RelightError("ARCHIVE_DAMAGED", `${source} is cut off: the end of the tar is missing`, {
+    throw new RelightError("ARCHIVE_DAMAGED", `${source} is truncated: unexpected end of tar archive`, {
       context: { path: source },
       hint,
     });
@@ -138,9 +138,9 @@ function withoutFront(files: readonly KeptFile[], source: string): KeptFile[] {
     .sort((a, b) => a.length - b.length);
   const front = meta?.slice(0, -"meta.inf".length) ?? "";
   if (others.some((name) => !name.startsWith(front))) {
-    throw new RelightError("BACKUP_INVALID", `${source} holds more than the directory of one stream`, {
+    throw new RelightError("BACKUP_INVALID", `${source} contains more than a single stream directory`, {
       context: { path: source },
-      hint: "Unpack it, and pass the directory of the store to relight account restore.",
+      hint: "Extract the file, then pass the store directory to relight account restore.",
     });
   }
   return files

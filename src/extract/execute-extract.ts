@@ -83,7 +83,7 @@ function compareWithPlan({ stream, expected }: ExtractPlan, report: ArchiveRepor
   const { live, problems, consumers } = report;
   const mismatches = problems.filter(({ severity }) => severity === "fatal").map(({ message }) => message);
   const compare = (what: string, is: number | string, was: number | string): void => {
-    if (is !== was) mismatches.push(`${what}: ${is} instead of ${was}`);
+    if (is !== was) mismatches.push(`${what}: expected ${was} but found ${is}`);
   };
   compare("messages", live.messages, expected.messages);
   compare("first sequence", live.firstSequence, expected.firstSequence);
@@ -92,10 +92,14 @@ function compareWithPlan({ stream, expected }: ExtractPlan, report: ArchiveRepor
   const names = consumers.map(({ name }) => name);
   compare("consumers", names.sort().join(", "), expected.consumers.toSorted().join(", "));
   if (mismatches.length === 0) return;
-  throw new RelightError("RESTORE_MISMATCH", `"${stream}" was not extracted correctly: ${mismatches.join("; ")}`, {
-    context: { stream, mismatches },
-    hint: "Nothing was left in the store. Please report this, with the message.",
-  });
+  throw new RelightError(
+    "RESTORE_MISMATCH",
+    `verification of extracted stream "${stream}" failed: ${mismatches.join("; ")}`,
+    {
+      context: { stream, mismatches },
+      hint: "The extracted files were removed. Please report this as a bug and include the error message.",
+    },
+  );
 }
 
 /** Rewrites a consumer's configuration so that the server can load it. */

@@ -169,7 +169,7 @@ describe("a stream that is extracted into the store of a stopped server", () => 
         { version: "2.14", accounts: [{ name: "APP", users }], noAuthUser: "app" },
         async (storeDirectory) => {
           const { notes } = await extract(tgz, { storeDirectory, account: "APP" });
-          assert.match(notes.join(), /has no account "APP" yet/);
+          assert.match(notes.join(), /account "APP" not found/);
         },
         (server) => isThere(server, orders.contents.get(orders.v1)),
       );
@@ -185,7 +185,10 @@ describe("a stream that is extracted into the store of a stopped server", () => 
       }
       await server.terminate("SIGTERM");
       const { notes, path } = await extract(orders.v2, { storeDirectory });
-      assert.match(notes.join("; "), /the store is encrypted: .*not checked for overlapping subjects: OTHER/);
+      assert.match(
+        notes.join("; "),
+        /store directory is encrypted.*unreadable streams for overlapping subjects: OTHER/,
+      );
       for (let start = 0; start < 2; start++) {
         await server.launch();
         // Every version sets the creation time to the time of the encryption.
@@ -227,7 +230,7 @@ describe("a stream that is extracted into the store of a stopped server", () => 
         { version: "2.15" },
         async (storeDirectory) => {
           const { changes } = await extract(path, { storeDirectory, name: "KV_people" });
-          assert.match(changes.join("; "), /subjects \$KV\.users\.> become \$KV\.people\.>/);
+          assert.match(changes.join("; "), /subjects \$KV\.users\.> are renamed to \$KV\.people\.>/);
         },
         async (server) => {
           await using found = await openTestSession(server.url);

@@ -6,6 +6,7 @@ import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { ServerVersion } from "../jetstream/server-version.ts";
 import { versionRules } from "../jetstream/version-rules.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "../restore/plan/plan-checks.ts";
+import { countText } from "../text/text.ts";
 import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
 import { storeRefusals } from "./store-refusals.ts";
@@ -42,15 +43,15 @@ type WarningCheck = PlanChecks<ExtractCase>["warnings"][number];
 const checkAccount: RefusalCheck = ({ account, store }) => {
   const fault = accountFault(account);
   if (fault) {
-    const text = `"${account}" is not a valid account: ${fault}`;
-    return [{ code: "account", text, hint: `Pass ${Flag.account} with its exact name.` }];
+    const text = `invalid account name "${account}": ${fault}`;
+    return [{ code: "account", text, hint: `Specify the exact account name with ${Flag.account}.` }];
   }
   const keys = store.accounts.filter(isAccountKey);
   if (account !== globalAccount || keys.length === 0 || store.accounts.includes(globalAccount)) return [];
   return [
     {
       code: "account",
-      text: `the store belongs to a server in operator mode, which has no account ${globalAccount}`,
+      text: `the store directory belongs to a server in operator mode, which has no ${globalAccount} account`,
       hint: `Pass ${keys.map((key) => shellCommand`--account ${key}`).join(" or ")}.`,
     },
   ];
@@ -60,15 +61,15 @@ const checkName: RefusalCheck = ({ config, store }) => {
   const { name } = config;
   const fault = streamNameFault(name);
   if (fault) {
-    const text = `"${name}" is not a valid stream name: ${fault}`;
-    return [{ code: "name", text, hint: `Pass ${Flag.as} with another one.` }];
+    const text = `invalid stream name "${name}": ${fault}`;
+    return [{ code: "name", text, hint: `Specify a different stream name with ${Flag.as}.` }];
   }
   if (!store.streams.some((stream) => stream.name === name)) return [];
   return [
     {
       code: "exists",
       text: `Stream "${name}" already exists in ${store.directory}`,
-      hint: `Use another store, or pass ${Flag.as} with another name; the subjects must differ too.`,
+      hint: `Use another store directory, or specify a different stream name with ${Flag.as}. The subjects must also be different.`,
     },
   ];
 };
@@ -82,8 +83,8 @@ const checkSubjects: RefusalCheck = ({ config, store }) =>
     return [
       {
         code: "subjects",
-        text: `subject "${clash[0]}" overlaps with "${clash[1]}" of stream "${name}": the server would not load one of the two`,
-        hint: "Change the subjects in the archive first (relight archive convert --subject-map), or use another store.",
+        text: `subject "${clash[0]}" overlaps with "${clash[1]}" in stream "${name}", so the server would load only one of the streams`,
+        hint: "Change the subjects in the archive first (relight archive convert --subject-map), or use another store directory.",
       },
     ];
   });
@@ -94,15 +95,15 @@ const checkSourceFields: RefusalCheck = ({ lostOfSources, options }) =>
     : [
         {
           code: "source-fields",
-          text: `nats-server ${options.version?.text} does not know ${lostOfSources.join(", ")}: the stream would copy the wrong messages`,
-          hint: "Restore through a server, with a configuration of your own (relight stream restore --config).",
+          text: `nats-server ${options.version?.text} does not support ${lostOfSources.join(", ")}, so the stream would copy the wrong messages`,
+          hint: "Restore to a running server with a modified configuration (relight stream restore --config).",
         },
       ];
 
 const checkFirstStart: WarningCheck = ({ source, store, options }) =>
   !options.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
     ? [
-        `the server reads all messages when it first starts; ${Flag.forServer} with its version avoids that from 2.10 on`,
+        `the server will scan all messages on first startup. To avoid the scan on nats-server 2.10 or later, pass the server version with ${Flag.forServer}`,
       ]
     : [];
 
@@ -137,21 +138,21 @@ function versionNotes({ facts }: ExtractSource, config: StreamConfig, version: S
   const readsDeletes = version !== undefined && versionRules(version).readsDeletes;
   if (!readsDeletes && messages > 0 && streamLastSequence - lastSequence > blockGap) {
     notes.push(
-      `the stream's last sequence is ${streamLastSequence}; nats-server 2.9 does not find it there and ` +
-        `continues from ${lastSequence}`,
+      `nats-server 2.9 cannot detect the stream's last sequence (${streamLastSequence}) and ` +
+        `will continue from ${lastSequence}`,
     );
   }
   if (version) return notes;
   if (messages === 0 && streamLastSequence > 0) {
     notes.push(
-      `the stream is empty and continues after ${streamLastSequence}; for nats-server 2.9, pass ${Flag.forServer} 2.9`,
+      `the stream is empty and its last sequence is ${streamLastSequence}. To preserve the sequence on nats-server 2.9, pass ${Flag.forServer} 2.9`,
     );
   }
   const late = fieldsNewerThan29(config);
   if (late.length > 0) {
     notes.push(
-      `${late.join(", ")} in the configuration: a server that does not know this may not start the stream; ` +
-        `pass ${Flag.forServer} with the version of your server`,
+      `older servers may fail to load the stream because it uses ${late.join(", ")}. ` +
+        `Specify your server version with ${Flag.forServer}`,
     );
   }
   return notes;
@@ -173,26 +174,27 @@ function sourceNotes(
   const others = sources.filter(({ name }) => together?.[name] === undefined).map(({ name }) => name);
   if (others.length === 0 || !remembersOrigins(options)) return [];
   return [
-    `if the creation time of ${others.join(", ")} has changed, nats-server 2.15 copies everything again: extract the stream ` +
-      "and its sources together, from the directory that has both backups",
+    `nats-server 2.15 will copy all messages again if the creation time of ${others.join(", ")} has changed. Extract the stream ` +
+      "and its sources together from a directory that contains all their backups",
   ];
 }
 
 /** Notes about what the server will do with the messages when it starts. */
 function contentNotes({ facts, created, now }: ExtractSource, config: StreamConfig): string[] {
   const notes: string[] = [];
-  if (created === undefined)
-    notes.push("the backup does not say when the stream was created: its creation time will be now");
+  if (created === undefined) notes.push("the backup has no stream creation time, so the current time will be used");
   const queue = config.retention === "workqueue" || config.retention === "interest";
   if (queue && facts.acknowledged > 0) {
-    notes.push(`up to ${facts.acknowledged} messages are dropped because consumers have acknowledged them`);
+    notes.push(
+      `up to ${countText(facts.acknowledged, "acknowledged message")} will be removed by the stream's retention policy`,
+    );
   }
   const window = Number(config.duplicate_window ?? 0) || defaultDuplicateWindowNs;
   const until = facts.lastTime === null ? 0 : Date.parse(facts.lastTime) + window / 1e6;
   if (facts.largestGap > hugeGap && until > now) {
     notes.push(
-      `${facts.largestGap} sequences in a row are missing, and a server checks each of them for recent messages: ` +
-        `start it after ${new Date(until).toISOString()}`,
+      `the stream has a gap of ${facts.largestGap} sequence numbers, which the server will scan on startup. ` +
+        `Start the server after ${new Date(until).toISOString()}`,
     );
   }
   return notes;
@@ -202,23 +204,23 @@ function storeNotes({ encrypted, accounts, users, streams }: StoreState, account
   const notes: string[] = [];
   if (encrypted)
     notes.push(
-      "the store is encrypted: the stream is not until the server starts, which also becomes its creation time",
+      "the store directory is encrypted, but the stream will be unencrypted until the server starts. The stream's creation time will also be reset at startup",
     );
   if (!accounts.includes(account) && (account !== globalAccount || accounts.length > 0)) {
     notes.push(
-      `the store has no account "${account}" yet: the server loads the stream only if it has this account` +
-        (accounts.length > 0 ? `; it holds ${accounts.join(", ")}` : ""),
+      `account "${account}" not found in the store directory. The server will load the stream only if this account is configured` +
+        (accounts.length > 0 ? ` (existing accounts: ${accounts.join(", ")})` : ""),
     );
   }
   const unread = streams.filter(({ subjects }) => subjects === undefined).map(({ name }) => name);
   if (unread.length > 0) {
-    notes.push(`these streams could not be read, and were not checked for overlapping subjects: ${unread.join(", ")}`);
+    notes.push(`cannot check unreadable streams for overlapping subjects: ${unread.join(", ")}`);
   }
   if (!users.checked) {
-    notes.push("Relight cannot check on this system whether a server uses the store: make sure that it is stopped");
+    notes.push("cannot detect running servers on this system. Make sure that no server is using the store directory");
   }
   for (const { program, pid, evidence } of users.unclear) {
-    notes.push(`${program} (process ${pid}) may use this store: it ${evidence}; if so, stop it first`);
+    notes.push(`${program} (PID ${pid}) may be using the store directory (${evidence}). If so, stop the process first`);
   }
   return notes;
 }
@@ -231,22 +233,22 @@ const maxBytes = 255;
  * Source: nats-server server/stream.go (`isValidName`, `isValidAssetName`). Pure.
  */
 function streamNameFault(name: string): string | undefined {
-  if (/[ \t\r\n\f.*>]/.test(name)) return "it contains a space, a line break, a dot or a wildcard";
+  if (/[ \t\r\n\f.*>]/.test(name)) return "must not contain whitespace, dots or wildcards";
   return segmentFault(name);
 }
 
 /** The same for the name of an account, which may contain dots. Pure. */
 export function accountFault(account: string): string | undefined {
-  if (account === "$SYS") return "streams cannot be in the system account";
+  if (account === "$SYS") return "the system account cannot contain streams";
   return segmentFault(account);
 }
 
 /** What is wrong with a name as one part of a path; undefined if nothing is. Pure. */
 export function segmentFault(name: string): string | undefined {
-  if (name === "") return "it is empty";
-  if (name === "." || name === "..") return "it means a directory";
-  if (/[/\\\0]/.test(name)) return "it would lead to another directory";
-  if (/[\t\r\n\f]/.test(name)) return "it contains a tab or a line break";
-  if (Buffer.byteLength(name) > maxBytes) return `it is longer than ${maxBytes} bytes`;
+  if (name === "") return "must not be empty";
+  if (name === "." || name === "..") return 'must not be "." or ".."';
+  if (/[/\\\0]/.test(name)) return "must not contain path separators or null bytes";
+  if (/[\t\r\n\f]/.test(name)) return "must not contain tabs or line breaks";
+  if (Buffer.byteLength(name) > maxBytes) return `must not exceed ${maxBytes} bytes`;
   return undefined;
 }

@@ -55,7 +55,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
         extract({}),
         (error) =>
           isRelightError(error, "RESTORE_REFUSED") &&
-          /in operator mode, which has no account \$G/.test(error.message) &&
+          /in operator mode, which has no \$G account/.test(error.message) &&
           error.hint.includes(`--account ${operator.account}`),
       );
       await extract({ account: operator.account });

@@ -112,7 +112,7 @@ export function extractRefusal({ stream, refusals }: Pick<ExtractPlan, "stream" 
   const reasons = refusals.map(({ text }) => text).join("; ");
   return new RelightError(
     onlyExists ? "STREAM_EXISTS" : "RESTORE_REFUSED",
-    onlyExists ? reasons : `"${stream}" is not extracted: ${reasons}`,
+    onlyExists ? reasons : `cannot extract "${stream}": ${reasons}`,
     {
       context: { stream, refusals: refusals.map(withCure) },
       hint: [...new Set(refusals.map(({ hint }) => hint))].join(" "),

@@ -66,7 +66,12 @@ describe("a stream that cannot be extracted", () => {
       for (const server of cluster.servers) await server.terminate("SIGTERM");
       const storeDirectory = cluster.servers[0]?.storeDirectory ?? "";
       const made = extractArchive(stored, { storeDirectory, account: "APP" });
-      await isRefused(made, "RESTORE_REFUSED", "clustered", /cluster \(jetstream\/SYS\/_js_\), which deletes streams/);
+      await isRefused(
+        made,
+        "RESTORE_REFUSED",
+        "clustered",
+        /clustered server \(jetstream\/SYS\/_js_\), which deletes streams/,
+      );
     } finally {
       await cluster.stop();
     }
@@ -84,13 +89,13 @@ describe("a stream that cannot be extracted", () => {
       );
       // The server would load only one of the two streams.
       const copy = extractArchive(stored, { storeDirectory, name: "COPY" });
-      await isRefused(copy, "RESTORE_REFUSED", "subjects", /overlaps with "CONSUMED\.>" of stream "CONSUMED"/);
+      await isRefused(copy, "RESTORE_REFUSED", "subjects", /overlaps with "CONSUMED\.>" in stream "CONSUMED"/);
       const inside = join(storeDirectory, "jetstream");
       await isRefused(
         extractArchive(stored, { storeDirectory: inside }),
         "RESTORE_REFUSED",
         "inside-store",
-        /contains accounts/,
+        /is a subdirectory of a nats-server store/,
       );
       const missing = join(storeDirectory, "no", "store");
       await isRefused(

@@ -78,7 +78,7 @@ describe("streams that are extracted together", () => {
   async function oneByOne(storeDirectory: string): Promise<void> {
     for (const stored of await readBackup(join(home, "all"))) {
       const { notes } = await extractArchive(stored, { storeDirectory });
-      assert.equal(/nats-server 2\.15 copies everything again/.test(notes.join()), stored.stream === "COPY");
+      assert.equal(/nats-server 2\.15 will copy all messages again/.test(notes.join()), stored.stream === "COPY");
     }
   }
 

@@ -58,7 +58,7 @@ export async function extractStreams(
     }
   }
   if (options.signal?.aborted && !results.some((one) => one.status === "failed" && one.error.code === "CANCELLED")) {
-    throw new RelightError("CANCELLED", "the extraction was cancelled; streams already extracted stay");
+    throw new RelightError("CANCELLED", "extraction was cancelled; streams that were already extracted were kept");
   }
   return results;
 }

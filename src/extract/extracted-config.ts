@@ -30,34 +30,34 @@ export function extractedConfig(
   const changes: string[] = [];
   const filtered = filterStreamConfig(given, version ?? anyVersion);
   const config: Record<string, unknown> = { ...filtered.config, name: name ?? given.name };
-  if (config.name !== given.name) changes.push(`name is "${config.name}" instead of "${given.name}"`);
+  if (config.name !== given.name) changes.push(`name is changed from "${given.name}" to "${config.name}"`);
   const subjectRules = bucketRules(given.name, String(config.name));
   if (subjectRules.length > 0) {
     config.subjects = new SubjectMap(subjectRules).renameStreamSubjects(given.subjects ?? []);
     for (const { from, to } of subjectRules)
-      changes.push(`subjects ${from} become ${to}, as the bucket's name is in them`);
+      changes.push(`subjects ${from} are renamed to ${to} to match the new bucket name`);
   }
   for (const field of filtered.dropped) {
     changes.push(
-      version ? `${field} is left out: nats-server ${version.text} does not know it` : `${field} is left out`,
+      version ? `${field} is omitted (not supported by nats-server ${version.text})` : `${field} is omitted`,
     );
   }
   if (config.storage === "memory") {
     // At its start, a server ignores the files of a stream in memory.
-    changes.push("storage is file instead of memory, which would lose the messages");
+    changes.push("storage is changed from memory to file to preserve the messages");
     config.storage = "file";
   }
   if (Number(config.num_replicas ?? 1) > 1) {
-    changes.push(`num_replicas is 1 instead of ${config.num_replicas}: the server is not in a cluster`);
+    changes.push(`num_replicas is changed from ${config.num_replicas} to 1 because the server is not clustered`);
   }
   config.num_replicas = 1;
   if (liftMaxAge && Number(config.max_age ?? 0) > 0) {
-    changes.push("max_age is lifted");
+    changes.push("max_age is removed");
     config.max_age = 0;
   }
   const first = facts.messages > 0 ? facts.firstSequence : facts.streamLastSequence + 1;
   if (Number(config.first_seq ?? 0) >= first) {
-    changes.push(`first_seq ${config.first_seq} is left out, because a server could empty the stream`);
+    changes.push(`first_seq ${config.first_seq} is omitted because it could cause the server to purge the stream`);
     delete config.first_seq;
   }
   const lostOfSources = filtered.dropped.filter((field) => /^(mirror|sources)\./.test(field));
@@ -86,7 +86,7 @@ export function settleConsumer(
   const config: Record<string, unknown> = { ...given };
   const changes: string[] = [];
   if (Number(config.num_replicas ?? 0) > 1) {
-    changes.push(`num_replicas is 1 instead of ${config.num_replicas}`);
+    changes.push(`num_replicas is changed from ${config.num_replicas} to 1`);
     config.num_replicas = 1;
   }
   if (config.metadata && typeof config.metadata === "object") {

@@ -45,7 +45,7 @@ async function extract(directory: string, options: ExtractOptions): Promise<Extr
 function asExtracted(stream: BackedUpStream, report: ExtractReport): BackedUpStream {
   const { info } = stream.before;
   const config = { ...info.config };
-  if (report.changes.some((change) => change.startsWith("storage is file"))) config.storage = "file";
+  if (report.changes.some((change) => change.startsWith("storage is changed"))) config.storage = "file";
   if (report.changes.some((change) => change.startsWith("first_seq"))) delete config.first_seq;
   return { ...stream, before: { ...stream.before, info: { ...info, config } } };
 }
@@ -72,7 +72,7 @@ for (const [source, targets] of Object.entries(pairs)) {
           const options = { storeDirectory: server.storeDirectory, version };
           if (stream.name === "SOURCED" && versionAtLeast(account.version, "2.10.0") && target === "2.9") {
             // 2.9 ignores the subject transforms of its second source, and would copy everything.
-            await assert.rejects(extract(stream.directory, options), /does not know sources\.subject_transforms/);
+            await assert.rejects(extract(stream.directory, options), /does not support sources\.subject_transforms/);
             continue;
           }
           const report = await extract(stream.directory, options);

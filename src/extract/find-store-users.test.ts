@@ -23,7 +23,7 @@ describe("processes that use a store directory", linux, () => {
     await using server = await LocalServer.start({ version: "2.15" });
     const { pid, storeDirectory } = server;
     const [one, ...others] = await evidence(storeDirectory, pid);
-    assert.match(one ?? "", /^nats-server.* has it as store_dir in its configuration .*server\.conf$/);
+    assert.match(one ?? "", /^nats-server.* store_dir from configuration file .*server\.conf$/);
     assert.deepEqual(others, []);
     await server.terminate("SIGTERM");
     assert.deepEqual(await evidence(storeDirectory, pid), []);
@@ -36,7 +36,7 @@ describe("processes that use a store directory", linux, () => {
     await fillStream(session.api.connection, "S", { messages: 10, size: 300, kind: "json", subjects: ["s"] });
     await writeFile(join(server.directory, "server.conf"), "port: 4222");
     const [one] = await evidence(server.storeDirectory, server.pid);
-    assert.match(one ?? "", /^nats-server.* has .*\.blk open$/);
+    assert.match(one ?? "", /^nats-server.* open file: .*\.blk$/);
   });
 
   it("are found by the directory itself, under any path, and by the command line", () =>
@@ -46,13 +46,13 @@ describe("processes that use a store directory", linux, () => {
       await mkdir(store);
       await symlink(store, link);
       await using configured = await LocalServer.start({ version: "2.14", storeDirectory: link });
-      assert.match((await evidence(store, configured.pid))[0] ?? "", /has it as store_dir in its configuration /);
+      assert.match((await evidence(store, configured.pid))[0] ?? "", /store_dir from configuration file /);
       await using called = await LocalServer.start({
         version: "2.14",
         jetStreamEnabled: false,
         args: ["-js", "-sd", link],
       });
-      assert.match((await evidence(store, called.pid))[0] ?? "", /has it as store_dir in its arguments$/);
+      assert.match((await evidence(store, called.pid))[0] ?? "", /store_dir from the command line$/);
     }));
 
   it("do not include a server with another store", () =>
@@ -69,7 +69,7 @@ describe("processes that use a store directory", linux, () => {
       const about = unclear.filter(({ pid }) => pid === server.pid);
       assert.deepEqual(
         about.map((user) => user.evidence),
-        ["has arguments or a configuration that cannot be read"],
+        ["cannot read its arguments or configuration"],
       );
     }));
 

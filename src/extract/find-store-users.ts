@@ -43,7 +43,7 @@ export async function findStoreUsers(directory: string, proc = "/proc"): Promise
     const user = (evidence: string): StoreUser => ({ pid: Number(pid), program, evidence });
     const opened = openBelow(at, join(directory, jetStreamDirectory));
     if (opened) {
-      inUse.push(user(`has ${opened} open`));
+      inUse.push(user(`open file: ${opened}`));
       continue;
     }
     if (!/^nats-server/.test(program) && !/^nats-server/.test(basename(args[0] ?? ""))) continue;
@@ -54,12 +54,12 @@ export async function findStoreUsers(directory: string, proc = "/proc"): Promise
       if (!(await isAlive(at))) continue;
       stores = await processStores(at, args);
     }
-    if (stores === undefined) unclear.push(user("has arguments or a configuration that cannot be read"));
+    if (stores === undefined) unclear.push(user("cannot read its arguments or configuration"));
     for (const store of stores ?? []) {
-      if (store.path.startsWith("$")) unclear.push(user(`sets its store with the variable ${store.path}`));
+      if (store.path.startsWith("$")) unclear.push(user(`store_dir is set by the variable ${store.path}`));
       // A process in a container sees other paths, so compare the directories themselves.
       else if (await isSame(join(at, "root", store.path), wanted, store.path === directory)) {
-        inUse.push(user(`has it as store_dir in ${store.from}`));
+        inUse.push(user(`store_dir from ${store.from}`));
         break;
       }
     }
@@ -130,7 +130,7 @@ async function processStores(at: string, args: readonly string[]): Promise<reado
     return value.startsWith("$") || isAbsolute(value) ? value : join(cwd, value);
   };
   const { storeDirectory, configFile } = readCommandLine(args.slice(1));
-  if (storeDirectory !== undefined) return [{ path: absolute(storeDirectory), from: "its arguments" }];
+  if (storeDirectory !== undefined) return [{ path: absolute(storeDirectory), from: "the command line" }];
   const stores: NamedStore[] = [];
   const files = configFile === undefined ? [] : [absolute(configFile)];
   for (let index = 0; index < files.length && index < 100; index++) {
@@ -138,9 +138,9 @@ async function processStores(at: string, args: readonly string[]): Promise<reado
     const text = await readFile(join(at, "root", file), "utf8").catch(() => undefined);
     if (text === undefined) return undefined;
     const { storeDirectories, includes } = readConfigText(text);
-    stores.push(...storeDirectories.map((path) => ({ path: absolute(path), from: `its configuration ${file}` })));
+    stores.push(...storeDirectories.map((path) => ({ path: absolute(path), from: `configuration file ${file}` })));
     files.push(...includes.map((path) => (isAbsolute(path) ? path : join(dirname(file), path))));
   }
   if (stores.length > 0) return stores;
-  return [{ path: join(variable("TMPDIR") ?? "/tmp", defaultStore), from: "its defaults" }];
+  return [{ path: join(variable("TMPDIR") ?? "/tmp", defaultStore), from: "the server defaults" }];
 }

@@ -9,7 +9,7 @@ import { jetStreamDirectory, raftDirectory, streamsDirectory } from "./store-lay
 
 /** Reads the state of a store directory. Throws FILE_SYSTEM. */
 export async function observeStore(path: string, account: string): Promise<StoreState> {
-  return await observe(path, account).catch(fileSystemFailure(`cannot look into ${path}`));
+  return await observe(path, account).catch(fileSystemFailure(`cannot inspect ${path}`));
 }
 
 async function observe(path: string, account: string): Promise<StoreState> {

@@ -87,8 +87,8 @@ describe("the plan of an extraction", () => {
     const other = plan({ options: { account: "APP", name: "COPY" } });
     assert.equal(other.path, "/data/jetstream/APP/streams/COPY");
     assert.equal(other.config.name, "COPY");
-    assert.deepEqual(other.changes, ['name is "COPY" instead of "ORDERS"']);
-    assert.match(other.notes[0] ?? "", /has no account "APP" yet/);
+    assert.deepEqual(other.changes, ['name is changed from "ORDERS" to "COPY"']);
+    assert.match(other.notes[0] ?? "", /account "APP" not found/);
   });
 
   it("adapts the configuration to a standalone server, and reports the changes", () => {
@@ -104,10 +104,10 @@ describe("the plan of an extraction", () => {
     });
     assert.deepEqual(is, { ...config, num_replicas: 1, storage: "file", metadata: { team: "a" } });
     assert.deepEqual(changes, [
-      "allow_batched is left out: nats-server 2.12.8 does not know it",
-      "storage is file instead of memory, which would lose the messages",
-      "num_replicas is 1 instead of 3: the server is not in a cluster",
-      "first_seq 11 is left out, because a server could empty the stream",
+      "allow_batched is omitted (not supported by nats-server 2.12.8)",
+      "storage is changed from memory to file to preserve the messages",
+      "num_replicas is changed from 3 to 1 because the server is not clustered",
+      "first_seq 11 is omitted because it could cause the server to purge the stream",
     ]);
   });
 
@@ -120,7 +120,7 @@ describe("the plan of an extraction", () => {
   it("keeps all fields without a version, and names those that not every server knows", () => {
     const { config: is, notes } = plan({ config: { compression: "s2", brand_new: 1 } });
     assert.deepEqual([is.compression, is.brand_new], ["s2", 1]);
-    assert.match(notes.join(), /compression, brand_new in the configuration.*--for-server/);
+    assert.match(notes.join(), /uses compression, brand_new.*--for-server/);
   });
 
   it("removes settings of consumers that a server could not load", () => {
@@ -128,10 +128,10 @@ describe("the plan of an extraction", () => {
       { name: "a", config: { num_replicas: 3, metadata: { "_nats.req.level": "1" } } },
       { name: "b", config: { filter_subjects: ["x", "y"] } },
     ];
-    assert.deepEqual(plan({ facts: { consumers } }).changes, ['consumer "a": num_replicas is 1 instead of 3']);
+    assert.deepEqual(plan({ facts: { consumers } }).changes, ['consumer "a": num_replicas is changed from 3 to 1']);
     assert.deepEqual(plan({ facts: { consumers }, options: { version: version("2.9.25") } }).changes, [
-      'consumer "a": num_replicas is 1 instead of 3',
-      'consumer "b": filter_subjects is left out: nats-server 2.9.25 does not know it, so it delivers messages of every subject',
+      'consumer "a": num_replicas is changed from 3 to 1',
+      'consumer "b": filter_subjects is omitted (not supported by nats-server 2.9.25), so the consumer will receive all subjects',
     ]);
   });
 
@@ -141,11 +141,11 @@ describe("the plan of an extraction", () => {
     assert.deepEqual(codes({ store: { kind: "inside" } }), ["inside-store"]);
     assert.deepEqual(codes({ store: { kind: "empty" } }), []);
     assert.deepEqual(codes({ store: { raft: "jetstream/SYS/_js_" } }), ["clustered"]);
-    const inUse = [{ pid: 7, program: "nats-server", evidence: "has it as store_dir in its arguments" }];
+    const inUse = [{ pid: 7, program: "nats-server", evidence: "store_dir from the command line" }];
     const { refusals } = plan({ store: { users: { ...store.users, inUse } } });
     assert.deepEqual(
       refusals.map(({ code, text }) => [code, text]),
-      [["in-use", "nats-server (process 7) uses /data: it has it as store_dir in its arguments"]],
+      [["in-use", "/data is in use by nats-server (PID 7, store_dir from the command line)"]],
     );
   });
 
@@ -153,11 +153,11 @@ describe("the plan of an extraction", () => {
     const unclear = [{ pid: 7, program: "nats-server", evidence: "keeps to itself" }];
     assert.match(
       plan({ store: { users: { ...store.users, unclear } } }).notes.join(),
-      /process 7\) may use this store: it keeps/,
+      /PID 7\) may be using the store directory \(keeps/,
     );
     assert.match(
       plan({ store: { users: { ...store.users, checked: false } } }).notes.join(),
-      /cannot check on this system/,
+      /cannot detect running servers/,
     );
   });
 
@@ -189,12 +189,12 @@ describe("the plan of an extraction", () => {
     ];
     assert.match(
       plan({ store: { streams } }).refusals[0]?.text ?? "",
-      /"orders\.>" overlaps with "\*\.new" of stream "OTHER"/,
+      /"orders\.>" overlaps with "\*\.new" in stream "OTHER"/,
     );
     const unread = [{ name: "HIDDEN", subjects: undefined }];
     assert.match(
       plan({ store: { streams: unread, encrypted: true } }).notes.join("; "),
-      /encrypted.*not checked.*HIDDEN/,
+      /encrypted.*cannot check.*HIDDEN/,
     );
   });
 
@@ -203,7 +203,7 @@ describe("the plan of an extraction", () => {
     assert.deepEqual(codes(aged), ["max-age"]);
     assert.match(plan({ ...aged, source: { ...aged.source, expired: 40 } }).notes.join(), /40 of 100 .*--lift-max-age/);
     const lifted = plan({ ...aged, source: { ...aged.source, expired: 0 }, options: { liftMaxAge: true } });
-    assert.deepEqual([lifted.action, lifted.config.max_age, lifted.changes], ["extract", 0, ["max_age is lifted"]]);
+    assert.deepEqual([lifted.action, lifted.config.max_age, lifted.changes], ["extract", 0, ["max_age is removed"]]);
   });
 
   it("writes an index if the server reads it, but not into an encrypted store", () => {
@@ -212,7 +212,7 @@ describe("the plan of an extraction", () => {
     assert.deepEqual([plan({}).index, plan({ store: { indexed: true } }).index], [false, true]);
     assert.equal(plan({ store: { indexed: true, encrypted: true } }).index, false);
     const large = { decodedBytes: 1e9 };
-    assert.match(plan({ facts: large }).notes.join(), /reads all messages when it first starts; --for-server/);
+    assert.match(plan({ facts: large }).notes.join(), /scan all messages on first startup.*--for-server/);
     assert.deepEqual(plan({ facts: large, store: { indexed: true } }).notes, []);
   });
 
@@ -223,7 +223,10 @@ describe("the plan of an extraction", () => {
     assert.match(plan({ store: inOperatorMode }).refusals[0]?.hint ?? "", new RegExp(`--account ${key}`));
     assert.deepEqual(codes({ store: inOperatorMode, options: { account: key } }), []);
     assert.deepEqual(codes({ store: { accounts: [key, "$G"] } }), [], "it was not always in operator mode");
-    assert.match(plan({ store: { accounts: ["APP"] } }).notes.join(), /has no account "\$G" yet.* holds APP/);
+    assert.match(
+      plan({ store: { accounts: ["APP"] } }).notes.join(),
+      /account "\$G" not found.*existing accounts: APP/,
+    );
   });
 
   it("warns if nats-server 2.9 does not find the last sequence of a stream", () => {
@@ -231,8 +234,8 @@ describe("the plan of an extraction", () => {
     const empty = { messages: 0, firstSequence: 0, lastSequence: 0, streamLastSequence: 999 };
     assert.equal(plan({ facts: empty, options }).emptyAs29, true);
     assert.equal(plan({ facts: empty, options: { version: version("2.10.0") } }).emptyAs29, false);
-    assert.match(plan({ facts: empty }).notes.join(), /continues after 999; for nats-server 2\.9, .*--for-server 2\.9/);
-    assert.match(plan({ facts: { streamLastSequence: 5000 }, options }).notes.join(), /2\.9 does not find it/);
+    assert.match(plan({ facts: empty }).notes.join(), /last sequence is 999\. .*--for-server 2\.9/);
+    assert.match(plan({ facts: { streamLastSequence: 5000 }, options }).notes.join(), /2\.9 cannot detect/);
     assert.deepEqual(plan({ facts: { streamLastSequence: 1110 }, options }).notes, []);
   });
 
@@ -242,10 +245,10 @@ describe("the plan of an extraction", () => {
       config: { retention: "workqueue", allow_msg_ttl: true, sources: [{ name: "X" }] },
       source: { created: undefined },
     }).notes.join("; ");
-    assert.match(notes, /does not say when the stream was created/);
+    assert.match(notes, /no stream creation time/);
     assert.match(notes, /4 messages have a time to live/);
-    assert.match(notes, /up to 3 messages are dropped because consumers have acknowledged them/);
+    assert.match(notes, /up to 3 acknowledged messages will be removed/);
     assert.match(notes, /copies from other streams/);
-    assert.match(notes, /start it after 2026-11-24T00:01:30/);
+    assert.match(notes, /Start the server after 2026-11-24T00:01:30/);
   });
 });

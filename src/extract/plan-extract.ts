@@ -25,7 +25,7 @@ export function planExtract(
   // Every edit leaves out consumers with invalid names.
   const consumers = facts.consumers.filter(({ name }) => isStreamName(name));
   for (const { name } of facts.consumers) {
-    if (!isStreamName(name)) changes.push(`consumer "${name}" is left out: its name is not valid`);
+    if (!isStreamName(name)) changes.push(`consumer "${name}" is skipped: invalid name`);
   }
   for (const consumer of consumers) {
     changes.push(

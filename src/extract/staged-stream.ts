@@ -57,8 +57,8 @@ export class StagedStream implements AsyncDisposable {
       await sealTree(this.path, this.#owner);
       await this.#makeDirectories(streams);
       if (await isThere(this.#target)) {
-        throw new RelightError("STREAM_EXISTS", `${this.#target} appeared while the stream was extracted`, {
-          hint: `Check what created it, or extract under another name with ${Flag.as}.`,
+        throw new RelightError("STREAM_EXISTS", `${this.#target} was created by another process during extraction`, {
+          hint: `Check which process created the stream directory, or extract under a different name with ${Flag.as}.`,
         });
       }
       await rename(this.path, this.#target);

@@ -13,36 +13,36 @@ export function storeRefusals(store: StoreState, self: Self): Refusal[] {
     refuse(
       "no-store",
       `${directory} is not a directory`,
-      "Pass the server's store_dir. Create the directory if the server is new.",
+      "Specify the server's store_dir. For a new server, create the directory first.",
     );
   }
   if (kind === "inside") {
     refuse(
       "inside-store",
-      `${directory} is inside a store: it contains accounts`,
-      "Pass the directory above it, which is store_dir in the server's configuration.",
+      `${directory} is a subdirectory of a nats-server store directory`,
+      "Specify the parent directory (store_dir in the server configuration).",
     );
   }
   if (kind === "other") {
     refuse(
       "no-store",
-      `${directory} is not empty and has no jetstream directory: it is not the store of a nats-server`,
-      "Pass the server's store_dir.",
+      `${directory} is not a nats-server store directory: it is not empty and has no jetstream subdirectory`,
+      "Specify the server's store_dir.",
     );
   }
   if (raft !== undefined) {
     refuse(
       "clustered",
-      `${directory} belongs to a server in a cluster (${raft}), which deletes streams unknown to the cluster`,
-      "Restore through the cluster: relight stream restore <backup>.",
+      `${directory} belongs to a clustered server (${raft}), which deletes streams that are not in the cluster metadata`,
+      "Restore to the running cluster instead: relight stream restore <backup>.",
     );
   }
   refusals.push(...inUseRefusals(directory, users));
   if (self && owner && self.uid !== 0 && self.uid !== owner.uid) {
     refuse(
       "owner",
-      `${directory} belongs to user ${owner.uid}: a server of that user could not read the files of user ${self.uid}`,
-      `Run this as user ${owner.uid} or as root: root can give the files to that user.`,
+      `${directory} is owned by uid ${owner.uid}, so the server could not read files created by uid ${self.uid}`,
+      `Run the command as uid ${owner.uid} or as root.`,
     );
   }
   return refusals;
@@ -52,7 +52,7 @@ export function storeRefusals(store: StoreState, self: Self): Refusal[] {
 export function inUseRefusals(directory: string, { inUse }: StoreUsers): Refusal[] {
   return inUse.map(({ program, pid, evidence }) => ({
     code: "in-use",
-    text: `${program} (process ${pid}) uses ${directory}: it ${evidence}`,
-    hint: "Stop the server first, or restore through it: relight stream restore <backup>.",
+    text: `${directory} is in use by ${program} (PID ${pid}, ${evidence})`,
+    hint: "Stop the server first, or restore to the running server: relight stream restore <backup>.",
   }));
 }

@@ -51,8 +51,8 @@ describe("the files of an archive", () => {
     inTemporaryDirectory(async (directory) => {
       const tar = tarOf([file("msgs/1.blk", 1_000)]);
       const early = packS2(tar.subarray(0, tar.length - 1024));
-      await assert.rejects(unpackStoreFiles(cut(early, 100), join(directory, "a")), /the end of the tar is missing/);
+      await assert.rejects(unpackStoreFiles(cut(early, 100), join(directory, "a")), /unexpected end of tar archive/);
       const whole = packS2(tar);
-      await assert.rejects(unpackStoreFiles(cut(whole.subarray(0, -3), 100), join(directory, "b")), /cut off/);
+      await assert.rejects(unpackStoreFiles(cut(whole.subarray(0, -3), 100), join(directory, "b")), /truncated/);
     }));
 });

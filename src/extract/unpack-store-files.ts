@@ -35,7 +35,7 @@ export async function unpackStoreFiles(source: AsyncIterable<Uint8Array>, direct
     await files.close();
   }
   decoder.end();
-  if (!ended) throw damaged("the end of the tar is missing", { offset: window.consumedBytes });
+  if (!ended) throw damaged("unexpected end of tar archive", { offset: window.consumedBytes });
   return files.bytes;
 }
 
@@ -43,7 +43,8 @@ function* parse(window: Window, steps: Step[]): Parsing {
   for (;;) {
     const entry = yield* nextTarEntry(window);
     if (!entry) return;
-    if (!isStoreFile(entry.name)) throw damaged("not a file of a stream", { entry: entry.name, offset: entry.offset });
+    if (!isStoreFile(entry.name))
+      throw damaged("unexpected file in stream archive", { entry: entry.name, offset: entry.offset });
     steps.push({ begin: entry.name });
     for (let left = entry.size; left > 0; ) {
       while (window.length === 0) yield;

@@ -21,7 +21,7 @@ export abstract class VarintReader {
       }
       scale *= 128;
     }
-    throw this.damaged("a number is too large");
+    throw this.damaged("integer is too large");
   }
 
   /** A zigzag varint of 64 bits. */
@@ -41,7 +41,7 @@ export abstract class VarintReader {
         return value;
       }
     }
-    throw this.damaged("a number has more than 64 bits");
+    throw this.damaged("integer overflows 64 bits");
   }
 }
 
@@ -88,7 +88,7 @@ export class ByteReader extends VarintReader {
   }
 
   #take(length: number): number {
-    if (length > this.remaining) throw new MalformedBytes("the bytes end too early");
+    if (length > this.remaining) throw new MalformedBytes("unexpected end of data");
     const { at } = this;
     this.at += length;
     return at;

@@ -43,7 +43,9 @@ export function compareOutlines(before: Outline, after: Outline): readonly strin
   }
   // One missing message changes its run, and may move the borders of the following ones.
   if (differences.length > 0) return differences;
-  return changed.slice(0, most).map(({ first, last }) => `changed: one or more of the messages ${first} to ${last}`);
+  return changed
+    .slice(0, most)
+    .map(({ first, last }) => `changed: at least one message in sequences ${first} to ${last}`);
 }
 
 const rangesOf = (runs: readonly Run[]): SequenceRanges =>

@@ -8,11 +8,15 @@ export interface ArchivePlace {
   readonly offset: number;
 }
 
-/** Returns the error for damage in an archive: `<entry>: <what>, at offset <decoded offset>`. */
+/** Returns the error for damage in an archive: `<entry>: <what> (at offset <decoded offset> ...)`. */
 export function damaged(what: string, place: ArchivePlace, cause?: unknown): RelightError {
   const prefix = place.entry === undefined ? "" : `${place.entry}: `;
-  return new RelightError("ARCHIVE_DAMAGED", `${prefix}${what}, at offset ${place.offset} of the decoded archive`, {
-    context: { ...place },
-    cause,
-  });
+  return new RelightError(
+    "ARCHIVE_DAMAGED",
+    `${prefix}${what} (at offset ${place.offset} of the decompressed archive)`,
+    {
+      context: { ...place },
+      cause,
+    },
+  );
 }

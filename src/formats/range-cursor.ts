@@ -49,5 +49,5 @@ export class RangeCursor {
 }
 
 function notPacked(): RelightError {
-  return new RelightError("BACKUP_INVALID", "these bytes are not a packed set of sequences");
+  return new RelightError("BACKUP_INVALID", "invalid sequence set encoding");
 }

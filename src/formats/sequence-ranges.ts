@@ -236,7 +236,7 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
 }
 
 function notAscending(first: number, last: number): RelightError {
-  return new RelightError("INTERNAL", `the run ${first}-${last} does not follow the runs before it`);
+  return new RelightError("INTERNAL", `sequence range ${first}-${last} is out of order`);
 }
 
 /** Maximum size of a uvarint below 2^53. */

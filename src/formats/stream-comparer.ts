@@ -78,7 +78,7 @@ export class StreamComparer {
 
   #copy(name: string): Copy {
     const found = this.#copies.find((one) => one.name === name);
-    if (!found) throw new RangeError(`${name} is not compared`);
+    if (!found) throw new RangeError(`${name} is not part of the comparison`);
     return found;
   }
 

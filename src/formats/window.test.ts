@@ -84,7 +84,7 @@ describe("Window", () => {
       (error) =>
         isRelightError(error, "ARCHIVE_DAMAGED") &&
         error.context.offset === 700 &&
-        /more than 5000 bytes/.test(error.message),
+        /exceeds 5000 bytes/.test(error.message),
     );
   });
 
@@ -96,6 +96,6 @@ describe("Window", () => {
       window.commit(mebibyte);
     }
     window.reserve(4 * mebibyte);
-    assert.throws(() => window.reserve(7 * mebibyte), /more than/);
+    assert.throws(() => window.reserve(7 * mebibyte), /entry exceeds/);
   });
 });

@@ -64,7 +64,7 @@ export class Window {
     if (needed > this.#limit) {
       throw new RelightError(
         "ARCHIVE_DAMAGED",
-        `an item of more than ${this.#limit} bytes, at offset ${this.#consumed} of the decompressed data`,
+        `entry exceeds ${this.#limit} bytes (at offset ${this.#consumed} of the decompressed data)`,
         { context: { offset: this.#consumed } },
       );
     }

@@ -72,10 +72,7 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
   let [firstTime, lastTime]: (bigint | undefined)[] = [];
   for await (const message of content.messages) {
     if (!(Number.isSafeInteger(message.sequence) && message.sequence > last)) {
-      throw new RelightError(
-        "BACKUP_INVALID",
-        `sequence ${message.sequence} comes after ${last}: sequences must ascend`,
-      );
+      throw new RelightError("BACKUP_INVALID", `sequence ${message.sequence} is out of order (previous: ${last})`);
     }
     batches.add(message);
     if (messages++ === 0) [first, firstTime] = [message.sequence, message.time];

@@ -144,7 +144,7 @@ export class BackupRepository {
    * NOT_ENCRYPTED if the repository was opened with a key that it does not need.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
-    checkOptions("the options of backup", options, optionsOf.backup);
+    checkOptions("backup() options", options, optionsOf.backup);
     if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
     await using session = await connectTo(server, options);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
@@ -196,7 +196,7 @@ export class BackupRepository {
    * Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED.
    */
   async *readMessages(stream: string, options: ReadOptions = {}): AsyncGenerator<ArchivedMessage> {
-    checkOptions("the options of readMessages", options, optionsOf.read);
+    checkOptions("readMessages() options", options, optionsOf.read);
     const { at = "latest", signal, onWarning } = options;
     const repository = await this.#oneSite(at);
     for (const state of await selectStreams(repository, { ...momentOf(at), streams: [stream] })) {
@@ -219,14 +219,14 @@ export class BackupRepository {
    * CANCELLED and the errors of `readMessages`.
    */
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
-    checkOptions("the options of restore", options, optionsOf.restore);
+    checkOptions("restore() options", options, optionsOf.restore);
     const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, options);
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };
     const { repository, route } = await chooseSites({ signal }, this.#repository, session, request);
     if (route?.newer) onWarning?.({ stream: "", text: newerText(route.from, route.newer) });
     for (const newer of route?.newerSites ?? []) {
-      const hint = `To restore those, open the repository with { site: "${newer.site}" }`;
+      const hint = `To restore that site's backups, open the repository with { site: "${newer.site}" }`;
       onWarning?.({ stream: "", text: `${newerSiteText(route?.from ?? "", newer)}. ${hint}` });
     }
     for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
@@ -239,8 +239,8 @@ export class BackupRepository {
     });
     const { states } = chosen;
     if (as !== undefined && states.length !== 1) {
-      throw new RelightError("USAGE", `"as" needs exactly one stream, but ${states.length} are selected`, {
-        hint: "Name one in `streams`.",
+      throw new RelightError("USAGE", `"as" requires exactly one stream, but ${states.length} are selected`, {
+        hint: "Specify a single stream in `streams`.",
       });
     }
     const results = await restoreStreams(session, {
@@ -268,7 +268,7 @@ export class BackupRepository {
   async verify(
     options: { readonly readData?: boolean; readonly signal?: AbortSignal } = {},
   ): Promise<readonly Damage[]> {
-    checkOptions("the options of verify", options, optionsOf.verify);
+    checkOptions("verify() options", options, optionsOf.verify);
     const { readData = false, signal } = options;
     const { damages, unavailable: [first] = [] } = await verifySites(await this.#sites(), {
       share: readData ? 1 : 0,
@@ -284,9 +284,9 @@ export class BackupRepository {
    * The last backup of every stream stays. So does what a stream's configured retention keeps, unless `streams` names it.
    */
   async forget(policy: RequestedPolicy, options: DeletionOptions = {}): Promise<readonly string[]> {
-    checkOptions("the options of forget", options, optionsOf.deletion);
+    checkOptions("forget() options", options, optionsOf.deletion);
     checkPolicy(policy);
-    if ("atLeast" in policy) throw new RelightError("USAGE", '"atLeast" is not a key of the policy');
+    if ("atLeast" in policy) throw new RelightError("USAGE", 'unknown key "atLeast" in the retention policy');
     // Resolve the names in all sites first, so that an error leaves every site unchanged.
     const sites = await Array.fromAsync(await this.#sites(), async (site) => ({
       site,
@@ -300,7 +300,7 @@ export class BackupRepository {
 
   /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
   async prune(options: DeletionOptions = {}): Promise<number> {
-    checkOptions("the options of prune", options, optionsOf.deletion);
+    checkOptions("prune() options", options, optionsOf.deletion);
     const { deleted, trimmed, lockFailure } = await pruneSites(await this.#sites(), options);
     if (lockFailure) throw lockFailure;
     return deleted.bytes + (trimmed?.freed.bytes ?? 0);
@@ -313,10 +313,10 @@ export class BackupRepository {
  * Throws USAGE, REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND.
  */
 export async function openRepository(place: string, options: OpenOptions = {}): Promise<BackupRepository> {
-  checkOptions("the options of openRepository", options, optionsOf.open);
+  checkOptions("openRepository() options", options, optionsOf.open);
   const store = await openStore(place, options);
   if (options.site !== undefined && !isSiteName(options.site)) {
-    throw new RelightError("USAGE", `"${options.site}" is no name for a site`, {
+    throw new RelightError("USAGE", `invalid site name "${options.site}"`, {
       hint: 'Use letters, digits, ".", "_" and "-".',
     });
   }
@@ -331,8 +331,8 @@ async function connectTo(
   server: ConnectionFlags,
   { signal, system }: Pick<BackupOptions, "signal" | "system">,
 ): Promise<Session> {
-  checkOptions("the server's settings", server, serverSettings);
-  if (system !== undefined) checkOptions("the system account's settings", system, serverSettings);
+  checkOptions("the connection settings", server, serverSettings);
+  if (system !== undefined) checkOptions("the system account settings", system, serverSettings);
   const login = systemLoginOf({ system: system && resolveConnectionSettings(system) });
   return withSystemAccount(await openSettingsSession(resolveConnectionSettings(server), { signal }), login);
 }

@@ -8,12 +8,12 @@ const { any, boolean, milliseconds, strings } = optionType;
 const isDate = (value: unknown): boolean => value instanceof Date && !Number.isNaN(value.getTime());
 
 const moment: OptionType = {
-  description: 'a valid Date, "latest", the id of a snapshot, or a time such as "10m ago"',
+  description: 'a valid Date, "latest", a snapshot ID, or a time such as "10m ago"',
   fits: (value) => isDate(value) || (typeof value === "string" && value !== ""),
 };
 
 const streamName: OptionType = {
-  description: "a stream's name, without spaces, dots, wildcards or slashes",
+  description: "a stream name without spaces, dots, wildcards or slashes",
   fits: (value) => typeof value === "string" && isStreamName(value),
 };
 

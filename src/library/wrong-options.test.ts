@@ -36,7 +36,7 @@ it("the library refuses a policy or an option that cannot be meant, and deletes 
     [{ last: -1 }, /"last"/],
     [{ withinMs: "30d" }, /"withinMs"/],
     [{ only: all[0] }, /"only"/],
-    [{ only: all, last: 1 }, /both/],
+    [{ only: all, last: 1 }, /cannot combine/],
   ];
   for (const [policy, message] of policies) await refuses(repository.forget(policy as never), message);
   await refuses(repository.forget({ last: 1 }, { dryrun: true } as never), /did you mean "dryRun"/);

@@ -1,6 +1,5 @@
 import { RelightError } from "../errors.ts";
 import { nearestName } from "../text/nearest-name.ts";
-import { nameList } from "../text/text.ts";
 
 export interface OptionType {
   /** "a whole number". */
@@ -17,10 +16,10 @@ export const optionType = {
   any: { description: "anything", fits: () => true },
   boolean: { description: "true or false", fits: (value) => typeof value === "boolean" },
   count: {
-    description: "a whole number of 0 or more",
+    description: "a non-negative integer",
     fits: (value) => isNumber(value) && Math.floor(value) === value,
   },
-  milliseconds: { description: "a number of milliseconds, 0 or more", fits: isNumber },
+  milliseconds: { description: "a non-negative number of milliseconds", fits: isNumber },
   strings: {
     description: "an array of strings",
     fits: (value) => Array.isArray(value) && value.every((one) => typeof one === "string"),
@@ -44,10 +43,10 @@ export function checkOptions<Options>(subject: string, given: Options, types: Op
     const { fits, description } = types[key as keyof Options];
     if (value !== undefined && value !== null && !fits(value)) {
       throw new RelightError("USAGE", `"${key}" in ${subject} must be ${description}`, {
-        hint: "Nothing was changed.",
+        hint: "Correct the value and try again. No changes were made.",
       });
     }
   }
 }
 
-const knownKeys = (types: object): string => `The keys are ${nameList(Object.keys(types))}.`;
+const knownKeys = (types: object): string => `Valid keys: ${Object.keys(types).join(", ")}.`;

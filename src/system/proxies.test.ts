@@ -42,7 +42,7 @@ describe("the proxy of a request", () => {
   it("must be an HTTP proxy, and its password is not shown", () => {
     assert.throws(() => hostFor("https://s3.test", { HTTPS_PROXY: "socks5://me:secret@proxy" }), {
       code: "USAGE",
-      message: "HTTPS_PROXY is not the address of an HTTP proxy",
+      message: "HTTPS_PROXY is not a valid HTTP proxy URL",
     });
   });
 });

@@ -22,8 +22,8 @@ function configuredProxy(protocol: string, environment: Environment = process.en
   const proxy = URL.parse(text.includes("://") ? text : `http://${text}`);
   if (proxy && /^https?:$/.test(proxy.protocol)) return proxy;
   // The value may hold a password.
-  throw new RelightError("USAGE", `${name} is not the address of an HTTP proxy`, {
-    hint: "Write it like http://proxy.example.com:3128. To reach a host without a proxy, list it in NO_PROXY.",
+  throw new RelightError("USAGE", `${name} is not a valid HTTP proxy URL`, {
+    hint: "Use a URL such as http://proxy.example.com:3128. To bypass the proxy for a host, add the host to NO_PROXY.",
   });
 }
 
@@ -63,8 +63,8 @@ export class ProxyFailure extends Error {
   readonly status: number | undefined;
 
   constructor(proxy: URL, reason: number | NodeJS.ErrnoException) {
-    const what = typeof reason === "number" ? `answers ${reason}` : `cannot be used (${reason.code ?? reason.message})`;
-    super(`the proxy ${proxy.host} ${what}`);
+    const what = typeof reason === "number" ? `returned HTTP ${reason}` : `failed (${reason.code ?? reason.message})`;
+    super(`proxy ${proxy.host} ${what}`);
     this.status = typeof reason === "number" ? reason : undefined;
   }
 }
@@ -106,7 +106,7 @@ export class TunnelAgent extends Agent {
       servername: isIP(proxyHost) ? "" : proxyHost,
       ...this.#trust,
     });
-    tunnel.on("timeout", () => tunnel.destroy(new Error("no answer"))).on("error", fail);
+    tunnel.on("timeout", () => tunnel.destroy(new Error("timed out"))).on("error", fail);
     tunnel.on("connect", ({ statusCode = 0 }, socket) => {
       socket.setTimeout(0);
       if (statusCode === 200)

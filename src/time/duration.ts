@@ -33,8 +33,8 @@ export function parseDuration(text: string, units = cliUnits): number | undefine
 export function requireDuration(text: string, source: string): number {
   const ms = parseDuration(text);
   if (ms !== undefined) return ms;
-  throw new RelightError("USAGE", `${source}: "${text}" is not a duration`, {
-    hint: 'Write a number with its unit, such as "5s", "1m30s" or "500ms".',
+  throw new RelightError("USAGE", `${source}: invalid duration "${text}"`, {
+    hint: 'Specify a number with a unit, such as "5s", "1m30s" or "500ms".',
   });
 }
 
@@ -73,7 +73,7 @@ export function ambiguousUnit(text: string): AmbiguousUnit | undefined {
   const [, count, unit] = /(\d+(?:\.\d+)?)\s*([mM])(?![a-zA-Z])/.exec(text) ?? [];
   const isClear = /^\s*P/i.test(text) || (unit === "m" && /h\s*[\d.]+\s*m|m\s*[\d.]+\s*s/i.test(text));
   if ((unit !== "m" && unit !== "M") || isClear) return undefined;
-  return { unit, count: Number(count), advice: `write ${count}min for minutes, or ${count}mo for months` };
+  return { unit, count: Number(count), advice: `use ${count}min for minutes or ${count}mo for months` };
 }
 
 /** A setting in words, to the second: "15 minutes", "1 hour 30 minutes", "450 days", "7 years". */

@@ -56,9 +56,9 @@ describe("a typed time", () => {
     assert.equal(utc("02:30", "2026-10-25T00:45:00Z"), "2026-10-25T00:30");
     assert.equal(utc("02:30", "2026-10-25T01:45:00Z"), "2026-10-25T01:30");
     assert.equal(utc("2026-10-25 02:30"), "2026-10-25T00:30");
-    assert.match(read("2026-10-25 02:30")?.doubt ?? "", /twice.* \+01:00/);
+    assert.match(read("2026-10-25 02:30")?.doubt ?? "", /ambiguous.* \+01:00/);
     assert.equal(utc("2026-03-29 02:30"), "2026-03-29T01:30");
-    assert.match(read("2026-03-29 02:30")?.doubt ?? "", /set forward/);
+    assert.match(read("2026-03-29 02:30")?.doubt ?? "", /does not exist/);
   });
 
   it("is refused if it is none", () => {

@@ -33,7 +33,7 @@ export function readMoment(typed: string, now = new Date(), local = localZone): 
 export function requireMoment(text: string): Moment {
   const moment = readMoment(text);
   if (moment) return moment;
-  throw new RelightError("USAGE", `"${text}" is not a time such as ${momentExamples}`);
+  throw new RelightError("USAGE", `invalid time "${text}": expected a value such as ${momentExamples}`);
 }
 
 export const beginsWithDate = (text: string): boolean => /^\d{4}-\d\d-\d\d/.test(text);
@@ -85,9 +85,14 @@ function onCalendar(parts: Parts, now: number, local: Zone): Moment | undefined 
   const moment = chosen && momentAt(chosen.ms, !isDated);
   if (!chosen || !moment) return undefined;
   const nanoseconds = moment.nanoseconds + BigInt(fraction.slice(3, 9).padEnd(6, "0"));
-  if (chosen.isSkipped) return { ...moment, nanoseconds, doubt: "The clocks were set forward past this time." };
+  if (chosen.isSkipped)
+    return {
+      ...moment,
+      nanoseconds,
+      doubt: "This local time does not exist because of a daylight saving time change.",
+    };
   if (chosen.other === undefined) return { ...moment, nanoseconds };
-  const doubt = `The clocks showed this time twice. For the other one, add ${offsetText(zone(chosen.other))} to it.`;
+  const doubt = `This local time is ambiguous because of a daylight saving time change. To select the other occurrence, append ${offsetText(zone(chosen.other))}.`;
   return { ...moment, nanoseconds, doubt };
 }
 

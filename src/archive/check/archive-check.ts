@@ -99,7 +99,7 @@ export class ArchiveCheck {
   /** The file is complete: waits for the verdict. Throws ARCHIVE_DAMAGED, SNAPSHOT_INCOMPLETE. */
   async finish(): Promise<CheckedArchive> {
     const { report, ...file } = await this.#end();
-    if (!report) throw new RelightError("INTERNAL", "the archive was hashed only");
+    if (!report) throw new RelightError("INTERNAL", "the archive was hashed but not inspected");
     return { ...file, report: unpackReport(report) };
   }
 
@@ -116,7 +116,7 @@ export class ArchiveCheck {
       case "report":
         return answer;
       case "cancelled":
-        throw new RelightError("CANCELLED", "the check of the archive was cancelled");
+        throw new RelightError("CANCELLED", "archive verification was cancelled");
       case "error":
         throw thrownBy(answer);
     }

@@ -41,8 +41,7 @@ function check({ path, shared, options, hashes }: CheckOrder): CheckAnswer {
       if (state === Flag.cancelled) return { kind: "cancelled" };
       if (position < written) {
         const length = readSync(file, buffer, 0, Math.min(buffer.length, written - position), position);
-        if (length === 0)
-          throw new Error(`the file ends at ${position}, before the ${written} bytes that were written`);
+        if (length === 0) throw new Error(`unexpected end of file at byte ${position} (${written} bytes were written)`);
         const bytes = buffer.subarray(0, length);
         hash?.update(bytes);
         position += length;
@@ -101,7 +100,8 @@ class HoppingWalk {
     const read = (at: number, length: number): Uint8Array => {
       if (length > this.#chunk.length) this.#chunk = new Uint8Array(length);
       const bytes = this.#chunk.subarray(0, length);
-      if (readSync(this.#file, bytes, 0, length, at) !== length) throw new Error("the file became shorter");
+      if (readSync(this.#file, bytes, 0, length, at) !== length)
+        throw new Error("the file was truncated while it was being read");
       return bytes;
     };
     try {

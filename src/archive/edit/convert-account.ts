@@ -75,7 +75,7 @@ async function convert(one: AccountStream, options: ConvertAccountOptions): Prom
   const absent = one.consumers.filter((consumer) => !made.report.consumers.includes(consumer));
   const told = edit.spec.consumers === false ? [] : absent.filter((consumer) => !isDropped(made, consumer));
   const notes = told.map(
-    (consumer) => `consumer "${consumer}" is left out: the backup has its configuration, but not its position`,
+    (consumer) => `skipped consumer "${consumer}": the backup contains its configuration but not its state`,
   );
   if (options.tgz) await describe(made, options);
   const result = { ...made, notes: [...made.notes, ...notes] };

@@ -148,7 +148,7 @@ describe("an edit in several threads", () => {
       const damaged = packS2(tarOf([...metaEntries("S"), entry]));
       await assert.rejects(
         edit(directory, damaged, "v1", { format: "v2" }),
-        (error) => isRelightError(error, "ARCHIVE_DAMAGED") && error.message.includes("wrong checksum"),
+        (error) => isRelightError(error, "ARCHIVE_DAMAGED") && error.message.includes("checksum mismatch"),
       );
       const source = large(400);
       for (const limit of [1, 2 * 1024 * 1024]) {
@@ -178,7 +178,7 @@ describe("an edit in several threads", () => {
             edit(directory, skipped, "v1", { format, spec }),
             (error) =>
               isRelightError(error, "ARCHIVE_DAMAGED") &&
-              error.message.includes("10 live messages of block 2 (sequences 11 to 20) are missing"),
+              error.message.includes("skipped 10 messages in block 2 (sequences 11 to 20)"),
           );
         }
       }
@@ -232,7 +232,7 @@ describe("an edit in several threads", () => {
       writeFileSync(join(out, archiveName("v2")), other);
       await assert.rejects(
         editArchive(stored, { spec: {}, tool: "test", target: join(directory, "again") }),
-        (error) => isRelightError(error, "ARCHIVE_DAMAGED") && /has 1 messages, but had 3/.test(error.message),
+        (error) => isRelightError(error, "ARCHIVE_DAMAGED") && /expected 3 messages but found 1/.test(error.message),
       );
       assert.ok(!existsSync(join(directory, "again")));
     }));
@@ -270,7 +270,7 @@ describe("an edit in several threads", () => {
       assert.ok(stored);
       const notesOf = async (to: string): Promise<string> =>
         (await editArchive(stored, { spec: { subjectRules: [{ from: "a.*", to }] }, tool: "test" })).notes.join("; ");
-      assert.match(await notesOf("b.$1"), /^republish in the configuration: their subjects were not changed$/);
-      assert.match(await notesOf("b"), /max_msgs_per_subject is 1: if several subjects became one/);
+      assert.match(await notesOf("b.$1"), /^subjects were not renamed in these settings: republish$/);
+      assert.match(await notesOf("b"), /max_msgs_per_subject is 1, .* subjects that were merged/);
     }));
 });

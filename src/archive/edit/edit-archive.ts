@@ -111,7 +111,7 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
   if (checked.report.live.messages !== done.report.messages) {
     throw new RelightError(
       "INTERNAL",
-      `${done.report.messages} messages were written, but ${checked.report.live.messages} were read back`,
+      `verification failed: wrote ${done.report.messages} messages but read back ${checked.report.live.messages}`,
     );
   }
   const { firstSequence, consumers } = done.report;
@@ -147,9 +147,9 @@ async function refuseOtherKeys(target: string, given: string | undefined): Promi
   const path = keyFileOf(target);
   if (given !== undefined && resolve(given) === path) return;
   if (!existsSync(path)) return;
-  throw new RelightError("BACKUP_EXISTS", `${path} has the keys of another backup`, {
+  throw new RelightError("BACKUP_EXISTS", `${path} already contains the obfuscation keys of another backup`, {
     context: { path },
-    hint: `To use the same keys, pass ${shellCommand`--obfuscation-key ${path}`}. Otherwise move the file away, or choose another directory.`,
+    hint: `To reuse these keys, pass ${shellCommand`--obfuscation-key ${path}`}. Otherwise, move the key file or choose another directory.`,
   });
 }
 
@@ -185,7 +185,7 @@ async function keysOf(path: string | undefined): Promise<KeyFile> {
     ).toKeyFile();
   } catch (error) {
     if (error instanceof RelightError) throw error;
-    throw new RelightError("BACKUP_NOT_FOUND", `the key file ${path} cannot be read`, {
+    throw new RelightError("BACKUP_NOT_FOUND", `cannot read key file ${path}`, {
       cause: error,
       context: { path },
       hint: keyFileHint,

@@ -8,6 +8,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { countText } from "../../text/text.ts";
 
 /** Options of the user. */
 export interface EditPlanOptions {
@@ -44,24 +45,26 @@ export function planEdit(
     if (!isStreamName(options.rename))
       throw new RelightError("USAGE", `"${options.rename}" is not a valid stream name`);
     const own = rules.length === 0 ? bucketRules(config.name, options.rename) : [];
-    for (const { from, to } of own) notes.push(`subjects ${from} become ${to}, as the bucket's name is in them`);
+    for (const { from, to } of own) notes.push(`subjects ${from} are renamed to ${to} to match the new bucket name`);
     rules.push(...own);
     const prefix = /^(?:KV|OBJ)_/.exec(config.name)?.[0];
     if (prefix && !options.rename.startsWith(prefix))
-      notes.push(`it is no longer a bucket: clients find buckets by the name ${prefix}NAME and by their subjects`);
+      notes.push(
+        `clients will not recognize the renamed stream as a bucket: buckets require a ${prefix}NAME stream name and matching subjects`,
+      );
     config = { ...config, name: options.rename };
   }
   if (rules.length > 0)
     config = { ...config, subjects: subjectMap(rules).renameStreamSubjects(config.subjects ?? []) as string[] };
   if (rules.length > 0) {
     const others = ["republish", "subject_transform", "sources", "mirror"].filter((field) => isSet(config[field]));
-    if (others.length > 0) notes.push(`${others.join(", ")} in the configuration: their subjects were not changed`);
+    if (others.length > 0) notes.push(`subjects were not renamed in these settings: ${others.join(", ")}`);
   }
   if (options.storage !== undefined && options.storage !== (config.storage ?? "file"))
     config = { ...config, storage: options.storage };
   if (format === "v1" && config.storage === "memory") {
-    throw new RelightError("USAGE", "no server restores the messages of a stream in memory from a v1 archive", {
-      hint: `Add ${Flag.storage} file, or make a v2 archive (${Flag.toFormat} v2), which nats-server 2.15 and newer restore.`,
+    throw new RelightError("USAGE", "memory streams cannot be restored from a v1 archive", {
+      hint: `Pass ${Flag.storage} file, or create a v2 archive with ${Flag.toFormat} v2 (requires nats-server 2.15 or later).`,
     });
   }
   const cut = options.spec.select !== undefined || options.spec.newest !== undefined || options.spec.renumber === true;
@@ -71,7 +74,7 @@ export function planEdit(
     config = known;
     if (dropped.length > 0)
       notes.push(
-        `nats-server ${options.serverVersion.text} does not know these fields, which are left out: ${dropped.join(", ")}`,
+        `omitted settings that nats-server ${options.serverVersion.text} does not support: ${dropped.join(", ")}`,
       );
   }
   if (obfuscate)
@@ -107,9 +110,10 @@ export function bucketRules(from: string, to: string): SubjectRule[] {
 function withoutRefillingSettings(config: StreamConfig, cut: boolean, notes: string[]): StreamConfig {
   if (!cut) return config;
   const { mirror, sources, first_seq, ...rest } = config;
-  if (mirror) notes.push(`it is no longer a mirror of ${mirror.name}, which would copy the removed messages again`);
-  if (sources?.length) notes.push("its sources are left out, because it would copy the removed messages again");
-  if (first_seq) notes.push("first_seq is left out, because servers delete messages before it");
+  if (mirror)
+    notes.push(`the mirror setting (${mirror.name}) is omitted so that the removed messages are not copied again`);
+  if (sources?.length) notes.push("the sources setting is omitted so that the removed messages are not copied again");
+  if (first_seq) notes.push("first_seq is omitted because the server would delete all earlier messages");
   return rest as StreamConfig;
 }
 
@@ -117,39 +121,41 @@ function withoutRefillingSettings(config: StreamConfig, cut: boolean, notes: str
 export function editNotes(plan: EditPlan, report: EditReport, unnoted = 0): readonly string[] {
   const { config } = plan;
   const notes = [...plan.notes];
-  for (const { name, reason } of report.droppedConsumers) notes.push(`consumer "${name}" is left out: ${reason}`);
+  for (const { name, reason } of report.droppedConsumers) notes.push(`skipped consumer "${name}": ${reason}`);
   if (report.droppedPending > 0) {
-    notes.push(`${report.droppedPending} unacknowledged messages were dropped; consumers no longer wait for them`);
+    notes.push(`dropped ${countText(report.droppedPending, "unacknowledged message")}, which will not be redelivered`);
   }
   if (report.markersDropped > 0) {
     notes.push(
-      `${report.markersDropped} delete markers of keys were dropped: older values of those keys may be visible again`,
+      `dropped ${countText(report.markersDropped, "KV delete marker")}, so older values of deleted keys may reappear`,
     );
   }
   if (unnoted > 0) {
     notes.push(
-      `the key file has only the first ${keyFileLimits.values} names and header values; others were replaced too, but cannot be looked up`,
+      `the key file is limited to ${keyFileLimits.values} names and header values; additional values were obfuscated but cannot be looked up`,
     );
   }
   if (report.messages === 0 && report.sourceMessages > 0)
-    notes.push("no messages are left: this is the backup of an empty stream");
+    notes.push("no messages remain, so the backup contains an empty stream");
   const over = (limit: unknown, have: number): boolean => Number(limit ?? 0) > 0 && have > Number(limit);
   if (over(config.max_msgs, report.messages)) {
-    notes.push(`max_msgs is ${config.max_msgs}: a restore discards the oldest of the ${report.messages} messages`);
+    notes.push(
+      `the backup contains ${report.messages} messages but max_msgs is ${config.max_msgs}, so a restore will discard the oldest messages`,
+    );
   }
   if (over(config.max_bytes, report.bytes)) {
-    notes.push(`max_bytes is ${config.max_bytes}: a restore discards the oldest messages to stay below it`);
+    notes.push(`the backup exceeds max_bytes (${config.max_bytes}), so a restore will discard the oldest messages`);
   }
   const rules = plan.spec.subjectRules ?? [];
   if (rules.some(mayMerge) && Number(config.max_msgs_per_subject ?? 0) > 0) {
     notes.push(
-      `max_msgs_per_subject is ${config.max_msgs_per_subject}: if several subjects became one, a restore keeps only that many of its messages`,
+      `max_msgs_per_subject is ${config.max_msgs_per_subject}, so a restore may discard messages from subjects that were merged`,
     );
   }
   const perSubject = plan.spec.newest?.count;
   if (perSubject !== undefined && over(config.max_msgs_per_subject, perSubject)) {
     notes.push(
-      `max_msgs_per_subject is ${config.max_msgs_per_subject}: a restore keeps only that many messages of each subject`,
+      `max_msgs_per_subject is ${config.max_msgs_per_subject}, so a restore will discard messages above this limit`,
     );
   }
   return notes;

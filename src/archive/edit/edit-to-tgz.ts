@@ -20,10 +20,10 @@ export async function editToTgz(
 ): Promise<EditResult> {
   const target = resolve(options.target);
   if (!options.force && existsSync(target)) {
-    throw new RelightError("BACKUP_EXISTS", `${options.target} exists already`, { context: { path: target } });
+    throw new RelightError("BACKUP_EXISTS", `${options.target} already exists`, { context: { path: target } });
   }
   const work = await mkdtemp(join(dirname(target), ".relight-tgz-")).catch(
-    fileSystemFailure(`cannot create a directory beside ${options.target}`),
+    fileSystemFailure(`cannot create a temporary directory next to ${options.target}`),
   );
   try {
     const result = await editArchive(source, { ...options, format: "v1", target: join(work, "v1") });

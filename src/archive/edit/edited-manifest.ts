@@ -61,9 +61,9 @@ export function editedManifest(input: EditedManifestInput): Manifest {
     verified: {
       at: times.finished,
       checks: [
-        "every checksum of the source, while it was read",
-        "read back from disk and decoded to the end",
-        `${report.live.messages} messages found, as many as were kept`,
+        "all source checksums verified",
+        "archive read back from disk and fully decoded",
+        `message count matches (${report.live.messages})`,
       ],
     },
     moved: [],

@@ -64,7 +64,7 @@ async function readFiles(path: string, names: readonly string[]): Promise<Accoun
   for (const { stream, config, consumers, data } of described) {
     const own = consumers.map(({ name }) => name);
     if (data) streams.push({ name: stream, stored: { ...data, config }, consumers: own });
-    else notes.push(`the backup has only the configuration of "${stream}", so it cannot be converted`);
+    else notes.push(`cannot convert "${stream}": the backup contains only the stream configuration`);
   }
   for (const name of names.filter(isData)) {
     const stream = name.slice("stream_".length, -".tgz".length);

@@ -1,5 +1,6 @@
 import { createHash, type Hash } from "node:crypto";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { countText } from "../../text/text.ts";
 import { KeyList } from "./key-list.ts";
 import {
   type ArchivedMessage,
@@ -27,8 +28,8 @@ export function bucketKind({ name, subjects, mirror }: BucketConfig): BucketKind
 export function mirrorNote({ name, mirror }: BucketConfig): string | undefined {
   if (!mirror) return undefined;
   return (
-    `${name} is a mirror of ${mirror.name}: it has what it had copied when it was backed up, under that bucket's subjects. ` +
-    `Back up ${mirror.name} itself too.`
+    `${name} is a mirror of ${mirror.name}. The backup contains only the data mirrored up to that time, under the origin bucket's subjects. ` +
+    `Back up ${mirror.name} as well.`
   );
 }
 
@@ -122,13 +123,13 @@ export class ObjectList {
         sequence: message.sequence,
         time: message.time,
         digest: meta?.digest,
-        problem: meta ? this.#problem(meta) : "its description is not JSON",
+        problem: meta ? this.#problem(meta) : "object metadata is not valid JSON",
         ...(owner !== undefined && { sharesChunksWith: owner }),
       };
     });
     const orphans = [...this.#chunks].filter(([nuid]) => !used.has(nuid));
     for (const [nuid, chunks] of orphans) {
-      const problem = "these chunks have no description: the upload was not finished, or the description was deleted";
+      const problem = "orphaned chunks: the upload did not finish or the object metadata was deleted";
       objects.push({
         name: `(${nuid})`,
         bytes: chunks.bytes,
@@ -146,10 +147,10 @@ export class ObjectList {
   #problem({ nuid = "", size = 0, chunks = 0, digest, deleted, options }: ObjectMeta): string | undefined {
     if (deleted || options?.link) return undefined;
     const found = this.#chunks.get(nuid);
-    if ((found?.count ?? 0) !== chunks) return `only ${found?.count ?? 0} of its ${chunks} chunks exist`;
-    if ((found?.bytes ?? 0) !== size) return `its chunks have ${found?.bytes ?? 0} bytes, but should have ${size}`;
+    if ((found?.count ?? 0) !== chunks) return `expected ${countText(chunks, "chunk")} but found ${found?.count ?? 0}`;
+    if ((found?.bytes ?? 0) !== size) return `expected ${size} bytes but found ${found?.bytes ?? 0}`;
     if (digest === undefined || chunks === 0) return undefined;
-    return matchesDigest(digest, finish(found)) ? undefined : "its content does not match its digest";
+    return matchesDigest(digest, finish(found)) ? undefined : "digest mismatch";
   }
 }
 
@@ -176,13 +177,15 @@ export function brokenObjectWarnings(objects: readonly BucketObject[] = []): rea
   const broken = objects.filter(({ problem, sequence }) => problem !== undefined && sequence > 0);
   const shared = objects.filter(({ sharesChunksWith }) => sharesChunksWith !== undefined);
   return [
-    broken.map(({ name, problem }) => `object "${name}" is not whole: ${problem}`),
+    broken.map(({ name, problem }) => `object "${name}" is damaged: ${problem}`),
     shared.map(
       ({ name, sharesChunksWith }) =>
-        `object "${name}" shares its chunks with "${sharesChunksWith}": deleting or replacing one destroys the other`,
+        `object "${name}" shares chunks with "${sharesChunksWith}", so deleting or replacing either object will destroy the other`,
     ),
   ].flatMap((all) =>
-    all.length > most ? [...all.slice(0, most), `the same is true of ${all.length - most} more`] : all,
+    all.length > most
+      ? [...all.slice(0, most), `and ${countText(all.length - most, "more object")} with the same problem`]
+      : all,
   );
 }
 

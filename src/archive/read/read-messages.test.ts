@@ -65,7 +65,7 @@ describe("messages read from an archive", () => {
         sequences.filter((sequence) => sequence !== hidden),
       );
       assert.equal(all.error?.code, "ARCHIVE_DAMAGED");
-      assert.match(all.error?.message ?? "", /stream\.arc\.s2: 1 messages are missing/);
+      assert.match(all.error?.message ?? "", /stream\.arc\.s2: the archive is missing 1 message /);
       const one = await read(stored, { select: { firstSequence: hidden, lastSequence: hidden } });
       assert.deepEqual([one.sequences, one.error?.code], [[], "ARCHIVE_DAMAGED"]);
       await using salvaged = await openSalvaged(stored);

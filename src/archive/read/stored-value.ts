@@ -20,8 +20,8 @@ export async function findValue(
   let found: ArchivedMessage | undefined;
   const select = selectionOf(source, wanted);
   for await (const messages of copiedMessages(source.read, { select, signal })) found = messages.at(-1) ?? found;
-  const what = "name" in wanted ? `"${wanted.name}"` : `message with the sequence ${wanted.sequence}`;
-  if (!found) throw new RelightError("MESSAGE_NOT_FOUND", `${source.name} has no ${what}`);
+  const what = "name" in wanted ? `"${wanted.name}"` : `message ${wanted.sequence}`;
+  if (!found) throw new RelightError("MESSAGE_NOT_FOUND", `${what} not found in ${source.name}`);
   if ("name" in wanted && isDeletion(found)) {
     throw new RelightError("MESSAGE_NOT_FOUND", `${what} was deleted from ${source.name} at ${isoTime(found.time)}`);
   }
@@ -35,7 +35,7 @@ export async function* objectContent(
   signal?: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { nuid = "", chunks = 0, options } = objectDescription(description) ?? {};
-  if (options?.link) throw new RelightError("USAGE", `this object of ${name} is a link to another one`);
+  if (options?.link) throw new RelightError("USAGE", `the requested object in ${name} is a link to another object`);
   const list = new ObjectList(config as BucketConfig);
   const subject = description.subject.replace(/\.M\..*/, `.C.${nuid}`);
   const parts = chunks > 0 ? copiedMessages(read, { select: { subjects: [subject] }, signal }) : [];
@@ -47,7 +47,7 @@ export async function* objectContent(
   }
   list.add(description);
   const problem = list.objects().find((one) => one.problem !== undefined)?.problem;
-  if (problem) throw new RelightError("ARCHIVE_DAMAGED", `the object in ${name} is not whole: ${problem}`);
+  if (problem) throw new RelightError("ARCHIVE_DAMAGED", `the requested object in ${name} is damaged: ${problem}`);
 }
 
 /** Whether a message marks a key or an object as deleted. Pure. */
@@ -61,7 +61,7 @@ export function selectionOf({ name: source, config }: MessageSource, wanted: Wan
   if (!kind) {
     throw new RelightError(
       "USAGE",
-      `"${wanted.name}" is not a sequence, and ${source} is neither a KV bucket nor an object store`,
+      `"${wanted.name}" is not a sequence number, and ${source} is not a KV bucket or object store`,
     );
   }
   // A mirror has the subjects of its origin.

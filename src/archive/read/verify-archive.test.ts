@@ -44,7 +44,10 @@ describe("a v1 archive without an index, compared with the state from the start 
         findings.map(({ severity }) => severity),
         ["fatal"],
       );
-      assert.match(findings[0]?.message ?? "", /ends at sequence 50, but the stream was at 90 when its snapshot began/);
+      assert.match(
+        findings[0]?.message ?? "",
+        /ends at sequence 50, but the stream was at 90 when the snapshot started/,
+      );
       assert.equal(readable?.report.live.messages, 50);
       assert.deepEqual([...(readable?.salvage.lost ?? [])], [[51, 90]]);
       const [stored] = await readBackup(join(directory, "S"));
@@ -62,7 +65,7 @@ describe("a v1 archive without an index, compared with the state from the start 
       );
       assert.match(
         findings[0]?.message ?? "",
-        /held 90 messages up to sequence 90 when its snapshot began, but the archive holds 80/,
+        /had 90 messages up to sequence 90 when the snapshot started, but the archive contains 80/,
       );
     }));
 
@@ -72,7 +75,7 @@ describe("a v1 archive without an index, compared with the state from the start 
       assert.equal(sound, true);
       assert.match(
         findings[0]?.message ?? "",
-        /held 10 messages .* holds 90: .* limits or a purge had already removed/,
+        /had 10 messages .* contains 90\. .* already removed by limits or a purge/,
       );
     }));
 });

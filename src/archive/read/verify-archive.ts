@@ -43,10 +43,10 @@ export async function verifyArchive(
     if (manifest && manifest.archive.sha256 !== checked.sha256) {
       findings.push({
         severity: "fatal",
-        message: "the archive has changed since it was verified: its SHA-256 differs",
+        message: "SHA-256 checksum mismatch: the archive has changed since it was verified",
       });
     } else if (manifest && manifest.content.messages !== report.live.messages) {
-      const message = `${report.live.messages} messages were found, but the manifest says ${manifest.content.messages}`;
+      const message = `the manifest lists ${manifest.content.messages} messages, but the archive contains ${report.live.messages}`;
       findings.push({ severity: "fatal", message });
     }
   } catch (error) {
@@ -67,7 +67,7 @@ function placed(error: RelightError): string {
   const said = (at: unknown): boolean => error.message.includes(`at offset ${at} of`);
   const where = [
     ...(entry === undefined || error.message.includes(String(entry)) ? [] : [`in ${entry}`]),
-    ...(offset === undefined || said(offset) ? [] : [`at byte ${offset} of the decoded archive`]),
+    ...(offset === undefined || said(offset) ? [] : [`at byte ${offset} of the decompressed archive`]),
     ...(encodedOffset === undefined || said(encodedOffset) ? [] : [`byte ${encodedOffset} of the file`]),
   ];
   return where.length > 0 ? `${error.message} (${where.join(", ")})` : error.message;

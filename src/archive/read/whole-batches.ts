@@ -30,7 +30,7 @@ export async function withWholeBatches(
   if (!start || start.sequence < firstSequence || start.sequence > (lastSequence ?? start.sequence)) return { select };
   return {
     select: { ...select, lastSequence: start.sequence - 1 },
-    note: `the end is inside an atomic batch, so the messages from ${start.sequence} on are left out`,
+    note: `messages from sequence ${start.sequence} onward are omitted to avoid splitting an atomic batch`,
   };
 }
 

@@ -123,7 +123,10 @@ describe("damage inside a v1 archive whose S2 checksums are right", () => {
         assert.equal(error.context.entry, "msgs/1.blk");
         assert.equal(error.context.offset, block.content + third);
         assert.ok((error.context.encodedOffset as number) > 0);
-        assert.match(error.message, /^msgs\/1\.blk: the record at [0-9]+ of the block has a wrong checksum, at offset/);
+        assert.match(
+          error.message,
+          /^msgs\/1\.blk: checksum mismatch in the record at block offset [0-9]+ \(at offset/,
+        );
         return true;
       },
     );
@@ -265,12 +268,12 @@ describe("a truncated archive", () => {
 
   it("is reported with its place and entry", () => {
     const { archive } = archiveFixture("2.14.6", "MIXED");
-    assert.throws(() => inspect(archive.subarray(0, archive.length - 10)), /cut off in the middle of a block/);
+    assert.throws(() => inspect(archive.subarray(0, archive.length - 10)), /block is truncated/);
     const decoded = unpackS2(archive);
     const block = tarLayout(decoded).find(({ name }) => name === "msgs/1.blk") as TarLayout;
     assert.throws(
       () => inspect(packS2(decoded.subarray(0, block.content + 100))),
-      /^RelightError: msgs\/1\.blk: the archive is cut off here, at offset 6/,
+      /^RelightError: msgs\/1\.blk: the archive is truncated \(at offset 6/,
     );
   });
 });

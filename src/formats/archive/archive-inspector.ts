@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import type { SequenceRanges } from "../sequence-ranges.ts";
 import { type ArchiveProblem, type ArchiveReport, checkConsumers, type InspectOptions } from "./archive-report.ts";
@@ -109,7 +110,7 @@ export class ArchiveInspector {
   #wrongName({ stream }: Verdict): ArchiveProblem[] {
     const { streamName: wanted } = this.#options;
     if (wanted === undefined || stream === undefined || stream.name === wanted) return [];
-    const message = `the archive holds the stream "${stream.name}", not "${wanted}"`;
+    const message = `the archive contains stream "${stream.name}", but expected "${wanted}"`;
     return [{ code: "stream-name", severity: "fatal", entry: "meta.inf", message }];
   }
 
@@ -120,7 +121,7 @@ export class ArchiveInspector {
     const count = this.#walk.skippedChunks;
     if (count === 0) return [];
     const lost = format === "v2" && problems.some(({ code }) => code === "counts-differ");
-    const message = `${count} chunks of the compressed data have types that readers must skip; no server writes such chunks`;
+    const message = `skipped ${countText(count, "compressed chunk")} of a type that nats-server does not write`;
     return [{ code: "skipped-chunks", severity: lost ? "fatal" : "note", message, count }];
   }
 }

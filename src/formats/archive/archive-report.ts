@@ -171,10 +171,10 @@ export function* checkConsumers(
     if (state === undefined) continue;
     const what = contradiction(state);
     if (what !== undefined) {
-      const message = `the state of consumer "${name}" contradicts itself: ${what}`;
+      const message = `consumer "${name}" has an inconsistent state: ${what}`;
       yield { code: "consumer-state", severity: "note", entry: name, message };
     } else if (state.delivered.stream > lastSequence) {
-      const message = `consumer "${name}" is at ${state.delivered.stream}, ahead of the stream, which ends at ${lastSequence}`;
+      const message = `consumer "${name}" is at sequence ${state.delivered.stream}, ahead of the stream's last sequence ${lastSequence}`;
       yield { code: "consumer-ahead", severity: "note", entry: name, message };
     }
   }
@@ -182,13 +182,12 @@ export function* checkConsumers(
 
 function contradiction({ ackFloor, delivered, pending }: ConsumerState): string | undefined {
   if (ackFloor.stream > delivered.stream || ackFloor.consumer > delivered.consumer) {
-    return "more messages are acknowledged than were delivered";
+    return "the ack floor is higher than the last delivered sequence";
   }
   if (pending.length === 0) return undefined;
   const [lowest, highest] = [pending.stream[0] as number, pending.stream[pending.length - 1] as number];
-  if (lowest <= ackFloor.stream)
-    return `sequence ${lowest} is pending, but all up to ${ackFloor.stream} are acknowledged`;
+  if (lowest <= ackFloor.stream) return `pending sequence ${lowest} is at or below the ack floor (${ackFloor.stream})`;
   if (highest > delivered.stream)
-    return `sequence ${highest} is pending, but the last delivered one is ${delivered.stream}`;
+    return `pending sequence ${highest} is higher than the last delivered sequence (${delivered.stream})`;
   return undefined;
 }

@@ -111,13 +111,13 @@ export class ArchiveWalk {
     this.#guarded(() => {
       this.#decoder.end();
       this.#advance();
-      if (!this.#complete) throw this.#context.damaged("the archive is cut off here", this.#window.length);
+      if (!this.#complete) throw this.#context.damaged("the archive is truncated", this.#window.length);
       if (this.#trailingZeros === 0) return;
       this.#v1?.problem({
         code: "trailing-zeros",
         severity: "note",
         count: this.#trailingZeros,
-        message: `${this.#trailingZeros} zero bytes follow the end of the tar; servers from 2.12.6 to 2.14 cannot restore such an archive`,
+        message: `the tar archive has ${this.#trailingZeros} trailing zero bytes, so nats-server 2.12.6 to 2.14 cannot restore it`,
       });
     });
   }
@@ -135,7 +135,7 @@ export class ArchiveWalk {
     const rest = this.#window.slice(0, this.#window.length);
     this.#trailingZeros += rest.length;
     if (this.#format === "v2" || this.#trailingZeros > maxTarPadding || rest.some((byte) => byte !== 0)) {
-      throw this.#context.damaged("there is more data after the end of the archive");
+      throw this.#context.damaged("unexpected data after the end of the archive");
     }
     this.#window.consume(rest.length);
   }

@@ -33,7 +33,7 @@ export class ConsumerFiles {
     const files = this.#consumers.get(name) ?? {};
     this.#consumers.set(name, files);
     const isSecond = { "meta.inf": files.meta, "meta.sum": files.sum, "o.dat": files.state }[match[2] as string];
-    if (isSecond !== undefined) throw this.#context.damaged("the archive holds it twice");
+    if (isSecond !== undefined) throw this.#context.damaged("duplicate archive entry");
     switch (match[2]) {
       case "meta.inf":
         files.meta = yield* this.#context.description(entry.size, (bytes) => {
@@ -45,8 +45,8 @@ export class ConsumerFiles {
         break;
       case "meta.sum":
         files.sum = yield* this.#context.description(entry.size, decodeChecksum);
-        if (files.meta === undefined) throw this.#context.damaged("it comes before its meta.inf");
-        if (files.sum !== files.metaHash) throw this.#context.damaged("the checksum of meta.inf is wrong");
+        if (files.meta === undefined) throw this.#context.damaged("entry appears before meta.inf");
+        if (files.sum !== files.metaHash) throw this.#context.damaged("checksum mismatch for meta.inf");
         break;
       default:
         files.state = yield* this.#context.description(entry.size, decodeConsumerState, maxStateBytes);
@@ -60,15 +60,15 @@ export class ConsumerFiles {
       const entry = `obs/${name}`;
       if (meta === undefined || sum === undefined) {
         const missing = meta === undefined ? "meta.inf" : "meta.sum";
-        const message = `consumer "${name}" has no ${missing}; servers do not restore a consumer without it`;
+        const message = `consumer "${name}" cannot be restored because ${missing} is missing`;
         sink.problem({ code: "consumer-incomplete", severity: "fatal", entry, message });
       } else if (meta.name !== name) {
-        const message = `consumer "${name}" is called "${meta.name}" in its own description`;
+        const message = `consumer "${name}" has a different name in its metadata: "${meta.name}"`;
         sink.problem({ code: "consumer-incomplete", severity: "note", entry, message });
       }
       if (meta === undefined) continue;
       if (state === undefined) {
-        const message = `consumer "${name}" has no position in the archive: it starts again as its deliver policy says`;
+        const message = `consumer "${name}" has no saved state and will restart according to its deliver policy`;
         sink.problem({ code: "consumer-state", severity: "note", entry: `${entry}/o.dat`, message });
       }
       sink.consumer({

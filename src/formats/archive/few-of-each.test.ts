@@ -19,7 +19,7 @@ describe("the problems of an archive", () => {
       {
         code: "missing-block",
         severity: "fatal",
-        message: "3 more problems of this kind (missing-block)",
+        message: "3 more problems of the same type (missing-block)",
         count: 3,
       },
     ]);

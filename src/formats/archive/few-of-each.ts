@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import type { ArchiveProblem } from "./archive-report.ts";
 
 /** How many problems of one kind are reported one by one. */
@@ -19,7 +20,7 @@ export function fewOfEach(problems: Iterable<ArchiveProblem>): ArchiveProblem[] 
   for (const [kind, count] of counts) {
     if (count <= told) continue;
     const [code, severity] = kind.split(" ") as [ArchiveProblem["code"], ArchiveProblem["severity"]];
-    const message = `${count - told} more problems of this kind (${code})`;
+    const message = `${countText(count - told, "more problem")} of the same type (${code})`;
     few.push({ code, severity, message, count: count - told });
   }
   return few;

@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import type { IndexDb } from "../filestore/index-db.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
 import type { ArchiveProblem } from "./archive-report.ts";
@@ -37,35 +38,35 @@ function* lossesByIndex(evidence: V1Evidence, index: IndexDb, matches: boolean):
     const absent = missing.countUpTo(last) - missing.countUpTo(first - 1);
     if (absent === 0) continue;
     const entry = `msgs/${number}.blk`;
-    const what = `${absent} live messages of block ${number} (sequences ${first} to ${last})`;
+    const what = `${countText(absent, "message")} in block ${number} (sequences ${first} to ${last})`;
     if (indexFirst && last < stored.first) {
-      const message = `${what} were deleted before the server could copy them`;
+      const message = `${what} ${absent === 1 ? "was" : "were"} deleted before the server copied the block`;
       yield { code: "evicted-block", severity: "note", entry, message, first, last, count: absent };
     } else {
-      const message = `${what} are missing: the server skipped that block`;
+      const message = `the server skipped ${what}`;
       yield { code: "missing-block", severity: "fatal", entry, message, first, last, count: absent };
     }
   }
   const inside = missing.difference(inAbsentBlocks);
   if (inside.count > 0) {
     const { first, last, count } = inside;
-    const message = `${count} live messages (sequences ${first} to ${last}) are missing from blocks that the archive holds`;
+    const message = `the archived blocks are missing ${countText(count, "message")} (sequences ${first} to ${last})`;
     yield { code: "missing-messages", severity: indexFirst ? "note" : "fatal", message, first, last, count };
   }
   const [erased, tombstones] = [evidence.erased.build(), evidence.tombstones.build()];
   const newer = liveByIndex(index, { tombstones, erased }).above(copied);
   if (newer.count > 0) {
     const { first, last, count } = newer;
-    const message = `${count} messages after sequence ${copied} arrived too late for this snapshot`;
+    const message = `the snapshot does not include ${countText(count, "newer message")} after sequence ${copied}`;
     yield { code: "newer-than-copy", severity: "note", message, first, last, count };
   }
   if (!isConsistent(index)) {
     const message =
-      `index.db counts ${index.messages} messages but lists ${index.live.count}: ` +
-      "servers ignore such an index and rebuild the state from the blocks";
+      `index.db is inconsistent (message count: ${index.messages}, messages listed: ${index.live.count}). ` +
+      "The server will rebuild the index from the message blocks";
     yield { code: "index-counts", severity: "note", entry: "msgs/index.db", message };
   } else if (!matches) {
-    const message = "index.db does not match the last block: servers ignore it and rebuild the state from the blocks";
+    const message = "index.db does not match the last block. The server will rebuild the index from the message blocks";
     yield { code: "index-outdated", severity: "note", entry: "msgs/index.db", message };
   }
 }
@@ -74,7 +75,7 @@ function* lossesByBlockIndexes(evidence: V1Evidence, live: SequenceRanges): Iter
   for (const [block, index] of evidence.blockIndexes) {
     const { firstSequence: first, lastSequence: last, messages } = index;
     if (evidence.blocks.has(block) || messages === 0) continue;
-    const message = `block ${block} with ${messages} messages (sequences ${first} to ${last}) is missing`;
+    const message = `block ${block} is missing (${countText(messages, "message")}, sequences ${first} to ${last})`;
     yield {
       code: "missing-block",
       severity: "fatal",
@@ -92,7 +93,7 @@ function* lossesByBlockIndexes(evidence: V1Evidence, live: SequenceRanges): Iter
   const missing = present.difference(live);
   if (missing.count === 0) return;
   const { first, last, count } = missing;
-  const message = `${count} live messages (sequences ${first} to ${last}) are missing from blocks that the archive holds`;
+  const message = `the archived blocks are missing ${countText(count, "message")} (sequences ${first} to ${last})`;
   yield { code: "missing-messages", severity: "fatal", message, first, last, count };
 }
 

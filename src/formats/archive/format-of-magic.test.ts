@@ -7,7 +7,7 @@ import { ConsumerInserter } from "./consumer-inserter.ts";
 
 const messages = [{ sequence: 1 }, { sequence: 2 }];
 const nextMagic = packS2(archiveV2({ messages }).with(7, "2".charCodeAt(0)), { compress: false });
-const unsupported = { code: "ARCHIVE_UNSUPPORTED", exitCode: 1, message: /newer than this Relight/ };
+const unsupported = { code: "ARCHIVE_UNSUPPORTED", exitCode: 1, message: /newer than this version of Relight/ };
 
 describe("an archive of a newer server", () => {
   const inspect = (archive: Uint8Array) => (): void => new ArchiveInspector().push(archive);

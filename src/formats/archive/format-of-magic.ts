@@ -11,10 +11,10 @@ const family = natsarcMagic.slice(0, -1);
 export function formatOfMagic(bytes: Uint8Array): "v1" | "v2" {
   const magic = String.fromCharCode(...bytes);
   if (magic === natsarcMagic) return "v2";
-  if (magic.startsWith(family)) throw newerFormat(`it begins with ${JSON.stringify(magic)}`);
+  if (magic.startsWith(family)) throw newerFormat(`unknown format identifier ${JSON.stringify(magic)}`);
   return "v1";
 }
 
 /** The error for an archive that is intact as far as it was read. `sign`: what no known server writes. */
 export const newerFormat = (sign: string): RelightError =>
-  new RelightError("ARCHIVE_UNSUPPORTED", `the archive's format is newer than this Relight: ${sign}`);
+  new RelightError("ARCHIVE_UNSUPPORTED", `the archive format is newer than this version of Relight supports: ${sign}`);

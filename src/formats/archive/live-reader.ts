@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { countText } from "../../text/text.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { parseRfc3339 } from "../rfc3339.ts";
 import type { SequenceRanges } from "../sequence-ranges.ts";
@@ -75,7 +76,7 @@ export class LiveReader {
   }
 
   #v1(): V1Sink {
-    if (!this.#live) throw new RelightError("INTERNAL", "a v1 archive is to be inspected before its messages are read");
+    if (!this.#live) throw new RelightError("INTERNAL", "a v1 archive must be inspected before its messages are read");
     this.#records = new LiveRecords(this.#kernels, this.#live, this.#sink, this.#evidence);
     return this.#records;
   }
@@ -105,6 +106,6 @@ export function refuseHidden(
   if (format !== "v2" || skippedChunks === 0 || found >= announced) return;
   throw new RelightError(
     "ARCHIVE_DAMAGED",
-    `${announced - found} messages are missing, and ${skippedChunks} chunks of data have unknown types`,
+    `the archive is missing ${countText(announced - found, "message")} and contains ${countText(skippedChunks, "chunk")} of unknown type`,
   );
 }

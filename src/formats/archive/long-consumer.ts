@@ -42,7 +42,7 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
         rest.u8(closing);
         tail = "";
       } else if (wanted - end > longestRow || wanted === left) {
-        throw context.damaged("the state of a consumer is malformed", end);
+        throw context.damaged("malformed consumer state", end);
       }
     } else {
       const text = tail + characters.decode(piece);
@@ -57,7 +57,7 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
         rest.bytes(piece.subarray(0, used));
         held += used;
       }
-      if (held > maxDescriptionBytes) throw context.damaged(`it is too large: more than ${maxDescriptionBytes} bytes`);
+      if (held > maxDescriptionBytes) throw context.damaged(`entry exceeds ${maxDescriptionBytes} bytes`);
       const position = start && context.readConsumers === "positions" && positionBefore(rest.finish());
       if (position) {
         yield* skip(window, left);
@@ -72,7 +72,7 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
     const { config, state } = decodeConsumerJson(rest.finish());
     const [pending, redelivered] = [lists.pending.build(), lists.redelivered.buildRedelivered()];
     if (!state) {
-      if (pending.length + redelivered.length > 0) throw new MalformedBytes("the state of a consumer is malformed");
+      if (pending.length + redelivered.length > 0) throw new MalformedBytes("malformed consumer state");
       return { config };
     }
     return { config, state: { ...state, pending, redelivered } };

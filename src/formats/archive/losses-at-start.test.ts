@@ -113,7 +113,7 @@ describe("a v1 archive without an index", () => {
     assert.deepEqual(codesOf(whole, 90, 60), ["counts-differ note"]);
     const missing = inspect([...metaEntries("S"), blk(2, range(51, 90))]);
     const consumers = problemsSinceStart(whole, { lastSequence: 90, messages: 90, consumers: 1 });
-    assert.match(consumers[0]?.message ?? "", /had 1 consumers .* holds 0/);
+    assert.match(consumers[0]?.message ?? "", /contains 0 of 1 consumer /);
     assert.deepEqual(codesOf(missing, 90, 90), ["counts-differ note"]);
   });
 });

@@ -1,3 +1,4 @@
+import { countText, groupDigits } from "../../text/text.ts";
 import type { ArchiveProblem, ArchiveReport } from "./archive-report.ts";
 
 /** The stream's state when its snapshot began, as far as `backup.json` has it. */
@@ -24,8 +25,8 @@ export function problemsSinceStart(found: Found, start: StateAtStart): ArchivePr
   // A v2 archive has an end marker and contains the stream's last sequence.
   if (early && format === "v1" && all.every(({ severity }) => severity !== "fatal")) {
     const message =
-      `the archive ends at sequence ${lastSequence}, but the stream was at ${lastAtStart} when its snapshot began: ` +
-      "the messages between are missing, unless they were deleted";
+      `the archive ends at sequence ${lastSequence}, but the stream was at ${lastAtStart} when the snapshot started. ` +
+      "The messages in between are missing or were deleted";
     all.push({ code: "ends-early", severity: "fatal", message, first: lastSequence + 1, last: lastAtStart });
   }
   return [
@@ -40,7 +41,7 @@ function sinceStart(problem: ArchiveProblem, lastAtStart: number | undefined): A
   const { code, first } = problem;
   if (code !== "newer-than-copy" || first === undefined || lastAtStart === undefined || first > lastAtStart)
     return problem;
-  const message = `messages from sequence ${first} on are missing: the stream held them when its snapshot began, up to ${lastAtStart}`;
+  const message = `messages ${first} to ${lastAtStart} existed when the snapshot started but are missing from the archive`;
   return { ...problem, severity: "fatal", message };
 }
 
@@ -57,10 +58,10 @@ function* otherCount(
   )
     return;
   const message =
-    `the stream held ${messages} messages up to sequence ${lastSequence} when its snapshot began, but the archive holds ${count}: ` +
+    `the stream had ${countText(messages, "message")} up to sequence ${lastSequence} when the snapshot started, but the archive contains ${groupDigits(count)}. ` +
     (count < messages
-      ? "without an index, nothing shows whether the others were deleted or are missing"
-      : "without an index, nothing shows which of them limits or a purge had already removed");
+      ? "The archive has no index to show whether the remaining messages were deleted or lost"
+      : "The archive has no index to show which messages were already removed by limits or a purge");
   yield { code: "counts-differ", severity: "note", message, count };
 }
 
@@ -78,8 +79,8 @@ function* otherSnapshot(
   if (state.messages === messages || state.last_seq === lastSequence) return;
   if (live.messages === messages && last === lastSequence) return;
   const message =
-    `backup.json belongs to another snapshot: it says ${messages} messages up to sequence ${lastSequence}, ` +
-    `but the archive holds ${state.messages} up to ${state.last_seq}`;
+    `backup.json belongs to a different snapshot: it lists ${countText(messages, "message")} up to sequence ${lastSequence}, ` +
+    `but the archive contains ${groupDigits(state.messages)} up to sequence ${state.last_seq}`;
   yield { code: "other-snapshot", severity: "fatal", entry: "state.json", message };
 }
 
@@ -87,8 +88,8 @@ function* otherSnapshot(
 function* fewerConsumers({ format, consumers }: Found, start: StateAtStart): Iterable<ArchiveProblem> {
   if (format === "v2" || start.consumers === undefined || consumers.length >= start.consumers) return;
   const message =
-    `the stream had ${start.consumers} consumers when its snapshot began, but the archive holds ${consumers.length}: ` +
-    "servers leave out consumers that are kept in memory";
+    `the archive contains ${consumers.length} of ${countText(start.consumers, "consumer")} ` +
+    "(nats-server omits in-memory consumers from snapshots)";
   yield { code: "counts-differ", severity: "note", message, count: consumers.length };
 }
 

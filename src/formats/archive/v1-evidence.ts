@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { countText } from "../../text/text.ts";
 import { damaged } from "../damaged.ts";
 import type { BlockIndex } from "../filestore/block-index.ts";
 import type { IndexDb } from "../filestore/index-db.ts";
@@ -83,7 +84,7 @@ export class V1Evidence implements V1Sink {
     if (this.blockIndexes.size === 0) this.beyondBlockIndexes = SequenceRanges.fromBytes(this.stored.toBytes());
     const overlaps = live.runs > 0 && index.live.runs > 0 && index.live.first <= live.last;
     if (this.blockIndexes.has(block) || overlaps) {
-      throw new RelightError("ARCHIVE_DAMAGED", `msgs/${block}.idx contradicts the indexes before it`, {
+      throw new RelightError("ARCHIVE_DAMAGED", `msgs/${block}.idx conflicts with earlier block indexes`, {
         context: { entry: `msgs/${block}.idx` },
       });
     }
@@ -102,10 +103,10 @@ export class V1Evidence implements V1Sink {
     this.blocks.set(block, { bytes, lastChecksum });
     const entry = `msgs/${block}.blk`;
     if (this.#repeatedBlock) {
-      const message = `block ${block} is in the archive twice: the server copied it again by mistake`;
+      const message = `the server wrote block ${block} to the archive twice`;
       this.problem({ code: "repeated-block", severity: "note", entry, message });
     } else if (this.#repeated > 0) {
-      const message = `block ${block} holds ${this.#repeated} messages that come after higher sequences`;
+      const message = `block ${block} contains ${countText(this.#repeated, "out-of-order message")}`;
       this.problem({ code: "repeated-records", severity: "note", entry, message, count: this.#repeated });
     }
     this.#repeated = 0;
@@ -156,7 +157,7 @@ export class V1Evidence implements V1Sink {
   /** Called once, at the end. */
   finish(): void {
     if (this.#malformedHeaders === 0) return;
-    const message = `${this.#malformedHeaders} messages have headers that are not valid NATS headers`;
+    const message = `found ${countText(this.#malformedHeaders, "message")} with invalid NATS headers`;
     this.problem({ code: "malformed-headers", severity: "note", message, count: this.#malformedHeaders });
   }
 
@@ -186,7 +187,7 @@ export class V1Evidence implements V1Sink {
     if (this.#overlapTold) return;
     this.#overlapTold = true;
     const entry = `msgs/${batch.block}.blk`;
-    const message = `block ${batch.block} holds sequence ${sequence}, but the blocks before it already reached that sequence`;
+    const message = `block ${batch.block} overlaps an earlier block at sequence ${sequence}`;
     this.problem({ code: "overlapping-blocks", severity: "fatal", entry, message, first: sequence, last: sequence });
   }
 
@@ -197,7 +198,7 @@ export class V1Evidence implements V1Sink {
       this.#malformedHeaders++;
       return;
     }
-    throw damaged("the length of a message's headers is wrong", {
+    throw damaged("invalid message header length", {
       entry: `msgs/${batch.block}.blk`,
       offset: batch.offset + record - batch.start,
     });

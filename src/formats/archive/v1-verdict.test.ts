@@ -80,7 +80,7 @@ describe("losses in a v1 archive", () => {
       code: "missing-block",
       severity: "fatal",
       entry: "msgs/2.blk",
-      message: "10 live messages of block 2 (sequences 11 to 20) are missing: the server skipped that block",
+      message: "the server skipped 10 messages in block 2 (sequences 11 to 20)",
       first: 11,
       last: 20,
       count: 10,
@@ -139,7 +139,7 @@ describe("losses in a v1 archive", () => {
   it("V1-42 show in contradictory indexes of blocks", () => {
     const first = idx(1, { first: 1, last: 5, deleted: [], bytes: 160, checksum: 1n });
     const again = idx(2, { first: 5, last: 9, deleted: [], bytes: 160, checksum: 1n });
-    assert.throws(() => inspect([...meta, first, blk(1, range(1, 5)), again]), /msgs\/2\.idx contradicts/);
+    assert.throws(() => inspect([...meta, first, blk(1, range(1, 5)), again]), /msgs\/2\.idx conflicts/);
   });
 
   it("V1-06 include meta.sum, without which a server loses the stream at its next start", () => {
@@ -180,43 +180,40 @@ describe("invalid v1 archives", () => {
       () => inspect([...meta, blk(1, [1, 2]), text("errors.txt", "could not read message block [3]: EOF\n")]),
       (error) =>
         isRelightError(error, "SNAPSHOT_INCOMPLETE") &&
-        error.message === "the server gave up in the middle of the snapshot: could not read message block [3]: EOF" &&
+        error.message === "the server aborted the snapshot: could not read message block [3]: EOF" &&
         error.context.text === "could not read message block [3]: EOF",
     );
   });
 
   it("V1-05 one that does not begin with meta.inf, has none, or two", () => {
-    refuses([blk(1, [1]), ...meta], /msgs\/1\.blk: the archive does not begin with meta\.inf/);
-    refuses([], /there is no meta\.inf/);
-    refuses([...meta, ...meta], /the archive holds it twice/);
-    refuses([text("meta.inf", "{}")], /it does not describe a stream/);
+    refuses([blk(1, [1]), ...meta], /msgs\/1\.blk: the archive does not start with meta\.inf/);
+    refuses([], /meta\.inf is missing/);
+    refuses([...meta, ...meta], /duplicate archive entry/);
+    refuses([text("meta.inf", "{}")], /invalid stream metadata/);
   });
 
   it("V1-06 one with a wrong meta.sum", () => {
-    refuses(
-      [meta[0] as TestEntry, text("meta.sum", "0123456789abcdef")],
-      /meta\.sum: the checksum of meta\.inf is wrong/,
-    );
-    refuses([meta[0] as TestEntry, text("meta.sum", "0123456789ABCDEF")], /it is not a checksum/);
+    refuses([meta[0] as TestEntry, text("meta.sum", "0123456789abcdef")], /meta\.sum: checksum mismatch for meta\.inf/);
+    refuses([meta[0] as TestEntry, text("meta.sum", "0123456789ABCDEF")], /invalid checksum format/);
   });
 
   it("V1-11 one whose blocks were renamed or renumbered", () => {
     const block = blk(1, [1, 2, 3]);
     refuses(
       [...meta, { ...block, name: "msgs/2.blk" }],
-      /msgs\/2\.blk: the record at 0 of the block has a wrong checksum/,
+      /msgs\/2\.blk: checksum mismatch in the record at block offset 0/,
     );
-    refuses([...metaEntries("T"), block], /wrong checksum/);
+    refuses([...metaEntries("T"), block], /checksum mismatch/);
   });
 
   it("V1-10 one with a record that is cut, too long, or of an impossible length", () => {
     const { name, content } = blk(1, [1, 2, 3]);
-    refuses([...meta, { name, content: content.subarray(0, content.length - 1) }], /is cut off by the block's end/);
-    refuses([...meta, { name, content: content.subarray(0, content.length - 20) }], /is cut off by the block's end/);
+    refuses([...meta, { name, content: content.subarray(0, content.length - 1) }], /block offset \d+ is truncated/);
+    refuses([...meta, { name, content: content.subarray(0, content.length - 20) }], /block offset \d+ is truncated/);
     for (const length of [0, 29, 0x7fffffff]) {
       const copy = content.slice();
       new DataView(copy.buffer).setUint32(0, length, true);
-      refuses([...meta, { name, content: copy }], /impossible length or sequence|cut off by the block's end/);
+      refuses([...meta, { name, content: copy }], /invalid length or sequence|block offset \d+ is truncated/);
     }
   });
 
@@ -227,7 +224,7 @@ describe("invalid v1 archives", () => {
     for (const change of [-1, -4, 1, 2, 8]) {
       const { name, content } = blk(1, [message]);
       new DataView(content.buffer).setUint32(22 + 1, headers.length + change, true);
-      refuses([...meta, { name, content }], /the length of a message's headers is wrong/);
+      refuses([...meta, { name, content }], /invalid message header length/);
     }
   });
 
@@ -244,7 +241,7 @@ describe("invalid v1 archives", () => {
     const sum = Number.parseInt(new TextDecoder().decode(tar.subarray(at + 148, at + 154)), 8) + 5;
     tar.set(new TextEncoder().encode(sum.toString(8).padStart(6, "0")), at + 148);
     const inspector = new ArchiveInspector();
-    assert.throws(() => inspector.push(packS2(tar)), /dir: it is not a file: its type in the tar is "5"/);
+    assert.throws(() => inspector.push(packS2(tar)), /dir: not a regular file \(tar entry type "5"\)/);
   });
 
   it("V1-08 but unknown entries are allowed and reported", () => {
@@ -266,9 +263,9 @@ describe("sizes in a v1 archive", () => {
 
   it("V1-09 descriptions have limits, which are judged by their headers", () => {
     const huge = { name: "obs/c/meta.inf", content: new Uint8Array(17 * 1024 * 1024) };
-    assert.throws(() => inspect([...meta, huge]), /obs\/c\/meta\.inf: it is too large: 17825792 bytes/);
+    assert.throws(() => inspect([...meta, huge]), /obs\/c\/meta\.inf: entry is too large \(17825792 bytes/);
     // The state of two million pending messages is this large, so it is read.
-    assert.throws(() => inspect([...meta, { ...huge, name: "obs/c/o.dat" }]), /state of an unknown version/);
+    assert.throws(() => inspect([...meta, { ...huge, name: "obs/c/o.dat" }]), /unsupported consumer state version/);
   });
 
   it("V1-28 gives the times of the first and last live message, also far inside deleted ones", () => {

@@ -1,3 +1,4 @@
+import { countText, groupDigits } from "../../text/text.ts";
 import { RowFlag } from "../kernels/kernels.ts";
 import type { StreamStateJson } from "../natsarc/natsarc-json.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
@@ -108,20 +109,20 @@ function* compare({ live }: V2Evidence, state: StreamStateJson): Iterable<Archiv
   const { messages, first_seq: first, last_seq: last } = state;
   const entry = "state.json";
   if (contradicts(state)) {
-    const message = `state.json contradicts itself: ${messages} messages from ${first} to ${last}`;
+    const message = `state.json is inconsistent: ${messages} messages in sequences ${first} to ${last}`;
     yield { code: "contradictory-state", severity: "fatal", entry, message };
   }
   if (live.count > 0 && live.first < first) {
-    const message = `the first message has sequence ${live.first}, but the stream begins at ${first}: no server restores that`;
+    const message = `the archive cannot be restored: its first message (sequence ${live.first}) precedes the stream's first sequence (${first})`;
     yield { code: "outside-state", severity: "fatal", message, first: live.first, last: live.first };
   }
   if (live.count > 0 && live.last > last) {
     const count = live.count - live.countUpTo(last);
-    const message = `${count} messages after sequence ${last} arrived when the snapshot had begun`;
+    const message = `the archive includes ${countText(count, "message")} published during the snapshot (after sequence ${last})`;
     yield { code: "outside-state", severity: "note", message, first: last + 1, last: live.last, count };
   }
   if (live.count !== messages) {
-    const message = `state.json announces ${messages} messages, but the archive holds ${live.count}: the stream changed during the snapshot`;
+    const message = `the stream changed during the snapshot: state.json lists ${countText(messages, "message")}, but the archive contains ${groupDigits(live.count)}`;
     yield { code: "counts-differ", severity: "note", entry, message, count: live.count };
   }
 }

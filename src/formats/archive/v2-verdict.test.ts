@@ -149,28 +149,25 @@ describe("changes during the snapshot of a v2 archive", () => {
 describe("invalid v2 archives", () => {
   it("V2-02 one that does not begin with state.json, or not with one", () => {
     const magic = new TextEncoder().encode("NATSARC1");
-    refuses(join([magic, entryV2({ name: "a", sequence: 1 }), new Uint8Array(5)]), /begins with a message/);
-    refuses(join([magic, new Uint8Array(5)]), /does not begin with it/);
+    refuses(join([magic, entryV2({ name: "a", sequence: 1 }), new Uint8Array(5)]), /but found a message/);
+    refuses(join([magic, new Uint8Array(5)]), /expected as the first archive entry \(/);
     refuses({ state: { messages: -1 } }, /state\.json: "messages" is missing or not a number/);
     refuses({ state: { consumer_count: undefined } }, /"consumer_count" is missing/);
-    refuses({ state: { first_ts: 5 } }, /"first_ts" is missing or not a time/);
-    refuses(join([magic, entryV2({ name: "state.json", payload: "{" }), new Uint8Array(5)]), /it is not a JSON object/);
+    refuses({ state: { first_ts: 5 } }, /"first_ts" is missing or not a timestamp/);
+    refuses(join([magic, entryV2({ name: "state.json", payload: "{" }), new Uint8Array(5)]), /not a valid JSON object/);
     refuses(
       join([magic, entryV2({ name: "state.json", payload: " ".repeat(2 ** 20 + 1) })]),
-      /it is too large: 1048577 bytes/,
+      /entry is too large \(1048577 bytes/,
     );
   });
 
   it("V2-04 one with fewer or more consumers than state.json says", () => {
-    refuses({ consumers: { c: consumer }, state: { consumer_count: 2 } }, /consumer 2 of 2: it is missing/);
+    refuses({ consumers: { c: consumer }, state: { consumer_count: 2 } }, /consumer 2 of 2: entry is missing/);
     refuses(
       { consumers: { c: consumer }, state: { consumer_count: 2 }, messages: messages(1) },
-      /consumer 2 of 2: it is missing/,
+      /consumer 2 of 2: entry is missing/,
     );
-    refuses(
-      { consumers: { c: consumer }, state: { consumer_count: 0 } },
-      /the end marker: another entry without a sequence/,
-    );
+    refuses({ consumers: { c: consumer }, state: { consumer_count: 0 } }, /the end marker: found an unexpected entry/);
   });
 
   it("V2-04 one with an invalid consumer", () => {
@@ -178,35 +175,26 @@ describe("invalid v2 archives", () => {
       refuses({ consumers: { c: content } }, /consumers\/c: /);
     }
     const deep = `${"[".repeat(1_000_000)}${"]".repeat(1_000_000)}`;
-    refuses({ consumers: { c: `{"config":{},"x":${deep}}` } }, /consumers\/c: JSON that is nested too deeply/);
-    refuses(
-      { consumers: { c: "x".repeat(17 * 1024 * 1024) } },
-      /consumers\/c: it is too large: more than 16777216 bytes/,
-    );
+    refuses({ consumers: { c: `{"config":{},"x":${deep}}` } }, /consumers\/c: JSON is nested too deeply/);
+    refuses({ consumers: { c: "x".repeat(17 * 1024 * 1024) } }, /consumers\/c: entry exceeds 16777216 bytes/);
     const state = (changes: object): unknown => ({ ...consumer, state: { ...consumer.state, ...changes } });
-    refuses(
-      { consumers: { c: state({ pending: { x: { Sequence: 1, Timestamp: 1 } } }) } },
-      /the state of a consumer is malformed/,
-    );
-    refuses({ consumers: { c: state({ pending: { "1": 5 } }) } }, /the state of a consumer is malformed/);
-    refuses({ consumers: { c: state({ pending: [1] }) } }, /the state of a consumer is malformed/);
-    refuses({ consumers: { c: state({ redelivered: { "1": 1.5 } }) } }, /the state of a consumer is malformed/);
+    refuses({ consumers: { c: state({ pending: { x: { Sequence: 1, Timestamp: 1 } } }) } }, /malformed consumer state/);
+    refuses({ consumers: { c: state({ pending: { "1": 5 } }) } }, /malformed consumer state/);
+    refuses({ consumers: { c: state({ pending: [1] }) } }, /malformed consumer state/);
+    refuses({ consumers: { c: state({ redelivered: { "1": 1.5 } }) } }, /malformed consumer state/);
   });
 
   it("V2-10 one whose sequences do not ascend", () => {
-    refuses({ messages: messages(1, 2, 2) }, /the first message: sequence 2 comes after 2/);
-    refuses({ messages: messages(9, 8) }, /sequence 8 comes after 9/);
+    refuses({ messages: messages(1, 2, 2) }, /the first message: sequence 2 is out of order \(previous: 2\)/);
+    refuses({ messages: messages(9, 8) }, /sequence 8 is out of order \(previous: 9\)/);
   });
 
   it("V2-05 one without the closing entry, or with something in its place", () => {
     refuses(
       { messages: messages(1, 2), sentinel: new Uint8Array(4) },
-      /the message after sequence 2: the archive is cut off here/,
+      /the message after sequence 2: the archive is truncated/,
     );
-    refuses(
-      { messages: messages(1), sentinel: entryV2({ name: "x" }) },
-      /the end marker: another entry without a sequence/,
-    );
+    refuses({ messages: messages(1), sentinel: entryV2({ name: "x" }) }, /the end marker: found an unexpected entry/);
     refuses({ messages: messages(1), sentinel: entryV2({ payload: "x" }) }, /the end marker/);
     refuses({ messages: messages(1), sentinel: entryV2({ time: 1n }) }, /the end marker/);
   });
@@ -218,11 +206,11 @@ describe("invalid v2 archives", () => {
       return join([uv(name), Uint8Array.of(0, 1), uv(headers), uv(payload), bytes]);
     };
     for (const extra of [head(2 ** 21, 0, 0), head(1, 2 ** 40, 0), head(1, 0, 2 ** 40), head(1, 2 ** 26, 2 ** 26)]) {
-      refuses({ extra: [extra] }, /the first message: it has an impossible size or sequence/);
+      refuses({ extra: [extra] }, /the first message: invalid size or sequence/);
     }
     const state = { first_seq: 1, last_seq: 1 };
-    refuses({ state, messages: messages(2n ** 53n) }, /impossible size or sequence/);
-    refuses({ state, messages: messages(2n ** 64n - 1n) }, /impossible size or sequence/);
+    refuses({ state, messages: messages(2n ** 53n) }, /invalid size or sequence/);
+    refuses({ state, messages: messages(2n ** 64n - 1n) }, /invalid size or sequence/);
   });
 });
 
@@ -237,9 +225,9 @@ describe("the format of an archive", () => {
   });
 
   it("is neither where something else was compressed, or nothing", () => {
-    refuses(new TextEncoder().encode("x".repeat(2000)), /it is not a tar header/);
-    refuses(new Uint8Array(0), /cut off here/);
-    refuses(new TextEncoder().encode("short"), /cut off here/);
+    refuses(new TextEncoder().encode("x".repeat(2000)), /invalid tar header/);
+    refuses(new Uint8Array(0), /is truncated/);
+    refuses(new TextEncoder().encode("short"), /is truncated/);
     const inspector = new ArchiveInspector();
     assert.throws(
       () => inspector.push(new TextEncoder().encode("PK\u0003\u0004 no S2 at all")),

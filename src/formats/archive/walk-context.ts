@@ -45,7 +45,7 @@ export class WalkContext {
    * ARCHIVE_DAMAGED if it is too large or malformed.
    */
   *description<T>(size: number, decode: (bytes: Uint8Array) => T, limit = maxDescriptionBytes): Parsing<T> {
-    if (size > limit) throw this.damaged(`it is too large: ${size} bytes`);
+    if (size > limit) throw this.damaged(`entry is too large (${size} bytes)`);
     yield* need(this.window, size);
     try {
       return decode(this.window.slice(0, size));
@@ -61,14 +61,14 @@ export class WalkContext {
 /** Decodes a `meta.sum`: 16 lower-case hexadecimal digits. Throws MalformedBytes. */
 export function decodeChecksum(bytes: Uint8Array): string {
   const text = bytes.length === 16 ? String.fromCharCode(...bytes) : "";
-  if (!/^[0-9a-f]{16}$/.test(text)) throw new MalformedBytes("it is not a checksum");
+  if (!/^[0-9a-f]{16}$/.test(text)) throw new MalformedBytes("invalid checksum format");
   return text;
 }
 
 /** The error for an archive with an `errors.txt`. On old servers this file is the only trace of a failed snapshot. */
 export function snapshotError(bytes: Uint8Array): RelightError {
   const text = new TextDecoder().decode(bytes.subarray(0, 4096)).trim();
-  return new RelightError("SNAPSHOT_INCOMPLETE", `the server gave up in the middle of the snapshot: ${text}`, {
+  return new RelightError("SNAPSHOT_INCOMPLETE", `the server aborted the snapshot: ${text}`, {
     context: { entry: "errors.txt", text },
   });
 }

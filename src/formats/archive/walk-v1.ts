@@ -43,18 +43,17 @@ class V1Walk {
       const entry = yield* nextTarEntry(window);
       if (entry === undefined) break;
       this.#context.entry = entry.name;
-      if (entry.type !== "0") throw this.#context.damaged(`it is not a file: its type in the tar is "${entry.type}"`);
+      if (entry.type !== "0") throw this.#context.damaged(`not a regular file (tar entry type "${entry.type}")`);
       yield* this.#file(entry);
       yield* endTarEntry(window, entry);
     }
-    if (this.#stream === undefined)
-      throw this.#context.damaged("there is no meta.inf, so this is not a stream's archive");
+    if (this.#stream === undefined) throw this.#context.damaged("not a stream archive: meta.inf is missing");
     if (this.#metaSum === undefined) {
       this.#sink.problem({
         code: "missing-checksum",
         severity: "fatal",
         entry: "meta.sum",
-        message: "meta.sum is missing: a server loses the stream at its next start",
+        message: "meta.sum is missing, so the server would fail to load the stream after a restart",
       });
     }
     this.#consumers.end(this.#sink);
@@ -66,10 +65,10 @@ class V1Walk {
     }
     if (entry.name === "meta.inf") return yield* this.#streamMeta(entry.size);
     const stream = this.#stream;
-    if (stream === undefined) throw this.#context.damaged("the archive does not begin with meta.inf");
+    if (stream === undefined) throw this.#context.damaged("the archive does not start with meta.inf");
     if (entry.name === "meta.sum") {
       this.#metaSum = yield* this.#context.description(entry.size, decodeChecksum);
-      if (this.#metaSum !== this.#metaHash) throw this.#context.damaged("the checksum of meta.inf is wrong");
+      if (this.#metaSum !== this.#metaHash) throw this.#context.damaged("checksum mismatch for meta.inf");
       return;
     }
     const part = /^msgs\/([0-9]{1,10})\.(blk|idx|fss)$/.exec(entry.name);
@@ -83,13 +82,13 @@ class V1Walk {
       code: "unknown-entry",
       severity: "note",
       entry: entry.name,
-      message: `${entry.name} does not belong in a stream's archive; it was not read`,
+      message: `ignored unexpected archive entry ${entry.name}`,
     });
     yield* skip(this.#context.window, entry.size);
   }
 
   *#streamMeta(size: number): Parsing {
-    if (this.#stream !== undefined) throw this.#context.damaged("the archive holds it twice");
+    if (this.#stream !== undefined) throw this.#context.damaged("duplicate archive entry");
     const meta = yield* this.#context.description(size, (bytes) => {
       const decoded = decodeStreamMeta(bytes);
       const { kernels, start } = this.#context.window;
@@ -110,7 +109,7 @@ class V1Walk {
   }
 
   *#index(stream: string, entry: TarEntry): Parsing {
-    if (this.#hasIndex) throw this.#context.damaged("the archive holds it twice");
+    if (this.#hasIndex) throw this.#context.damaged("duplicate archive entry");
     this.#hasIndex = true;
     this.#sink.index(yield* parseIndexDb(this.#context.window, entry.name, entry.size, streamKey(stream)));
   }
@@ -153,8 +152,8 @@ function* walkBlock(
 }
 
 function checkStop(context: WalkContext, scan: Scan, rest: number, size: number): void {
-  const at = `the record at ${size - rest} of the block`;
-  if (scan.stop === "bad-hash") throw context.damaged(`${at} has a wrong checksum`);
-  if (scan.stop === "bad-length") throw context.damaged(`${at} has an impossible length or sequence`);
-  if (scan.stop === "incomplete" && scan.need > rest) throw context.damaged(`${at} is cut off by the block's end`);
+  const at = `the record at block offset ${size - rest}`;
+  if (scan.stop === "bad-hash") throw context.damaged(`checksum mismatch in ${at}`);
+  if (scan.stop === "bad-length") throw context.damaged(`invalid length or sequence number in ${at}`);
+  if (scan.stop === "incomplete" && scan.need > rest) throw context.damaged(`${at} is truncated`);
 }

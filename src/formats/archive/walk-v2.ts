@@ -27,8 +27,8 @@ export function* walkV2(context: WalkContext, sink: V2Sink): Parsing {
   yield* skip(window, natsarcMagic.length);
   context.entry = "state.json";
   const first = yield* nextHead(context);
-  if (first.sequence !== 0) throw context.damaged("the archive begins with a message");
-  if ((yield* nextName(context, first)) !== "state.json") throw context.damaged("the archive does not begin with it");
+  if (first.sequence !== 0) throw context.damaged("expected as the first archive entry, but found a message");
+  if ((yield* nextName(context, first)) !== "state.json") throw context.damaged("expected as the first archive entry");
   const state = yield* context.description(bodyBytes(context, first), decodeStateJson, maxStateBytes);
   sink.state(state);
   for (let index = 0; index < state.consumer_count; index++) {
@@ -40,10 +40,10 @@ export function* walkV2(context: WalkContext, sink: V2Sink): Parsing {
 
 function* walkConsumer(context: WalkContext, sink: V2Sink): Parsing {
   const head = yield* nextHead(context);
-  if (head.sequence !== 0 || isSentinel(head)) throw context.damaged("it is missing");
+  if (head.sequence !== 0 || isSentinel(head)) throw context.damaged("entry is missing");
   const name = yield* nextName(context, head);
   // Accept any name: the restore leaves out consumers whose names servers do not allow.
-  if (!/^consumers\/./s.test(name)) throw context.damaged("it is missing");
+  if (!/^consumers\/./s.test(name)) throw context.damaged("entry is missing");
   context.entry = name;
   const size = bodyBytes(context, head);
   if (!context.readConsumers) return yield* skip(context.window, size);
@@ -70,7 +70,7 @@ function* walkMessages(context: WalkContext, sink: V2Sink): Parsing {
     }
     if (scan.stop === "full") continue;
     if (scan.stop === "closing") break;
-    if (scan.stop === "bad-length") throw context.damaged("it has an impossible size or sequence");
+    if (scan.stop === "bad-length") throw context.damaged("invalid size or sequence number");
     const needed = scan.stop === "incomplete" ? scan.need : 1;
     while (window.length < needed) yield;
   }
@@ -79,7 +79,7 @@ function* walkMessages(context: WalkContext, sink: V2Sink): Parsing {
   if (isSentinel(head)) return;
   // After a lost piece of the file, any bytes can look like the header of an entry.
   if (head.nameBytes <= maxFileNameBytes) yield* nextName(context, head);
-  throw context.damaged("another entry without a sequence is in its place");
+  throw context.damaged("found an unexpected entry instead");
 }
 
 /** Returns the last sequence. */
@@ -88,7 +88,7 @@ function checkAscending(context: WalkContext, rows: EntryRows, count: number, be
   let last = before;
   for (let row = 0; row < count; row++) {
     const next = sequence[row] as number;
-    if (next <= last) throw context.damaged(`sequence ${next} comes after ${last}`);
+    if (next <= last) throw context.damaged(`sequence ${next} is out of order (previous: ${last})`);
     last = next;
   }
   return last;
@@ -117,11 +117,11 @@ function* nextName(context: WalkContext, head: EntryHead): Parsing<string> {
   const isKnown = ["state.json", "consumers/"].some(
     (known) => [...known].filter((character, at) => name[at] !== character).length <= 1,
   );
-  if (!isKnown && fileName.test(name)) throw newerFormat(`it has the entry "${name}"`);
+  if (!isKnown && fileName.test(name)) throw newerFormat(`unknown entry "${name}"`);
   return name;
 }
 
 function bodyBytes(context: WalkContext, head: EntryHead): number {
-  if (head.headerBytes > 0) throw context.damaged("a description has message headers");
+  if (head.headerBytes > 0) throw context.damaged("unexpected message headers in a metadata entry");
   return head.payloadBytes;
 }

@@ -26,12 +26,12 @@ export function archiveName(format: "v1" | "v2"): (typeof archiveNames)[number] 
 /** Parses `backup.json`, even if it was edited by hand. Throws BACKUP_INVALID, naming `path`. */
 export function parseBackupJson(bytes: Uint8Array, path: string): BackupJson {
   if (bytes.every((byte) => byte <= 0x20)) {
-    throw new RelightError("BACKUP_INVALID", `${path} is empty: this backup was never finished`, { context: { path } });
+    throw new RelightError("BACKUP_INVALID", `incomplete backup: ${path} is empty`, { context: { path } });
   }
   const { value, lines } = readEditedJson(bytes, { name: path, code: "BACKUP_INVALID" });
   const { config, state } = (value ?? {}) as Partial<BackupJson>;
   if (typeof config !== "object" || config === null || typeof config.name !== "string" || config.name === "") {
-    throw new RelightError("BACKUP_INVALID", `${path} holds no stream configuration`, { context: { path } });
+    throw new RelightError("BACKUP_INVALID", `no stream configuration found in ${path}`, { context: { path } });
   }
   if (!isStreamName(config.name)) {
     throw new RelightError("BACKUP_INVALID", `${path} has an invalid stream name: ${JSON.stringify(config.name)}`);

@@ -67,7 +67,7 @@ describe("a file of the configuration layout", () => {
 
 describe("the description of a backup", () => {
   it("is refused when it is empty, which is how the nats CLI leaves an unfinished one", () => {
-    assert.throws(() => parseBackupJson(new Uint8Array(), backupJsonName), /never finished/);
+    assert.throws(() => parseBackupJson(new Uint8Array(), backupJsonName), /incomplete backup/);
   });
 
   it("is refused when the stream's name could be a path or a wildcard", () => {
@@ -79,8 +79,8 @@ describe("the description of a backup", () => {
   });
 
   it("is refused when it is a newer manifest than this version knows, or an incomplete one", () => {
-    assert.throws(() => parseManifest('{"relight":2}', "f"), /newer Relight/);
-    assert.throws(() => parseManifest('{"relight":1,"stream":"S"}', "f"), /not complete/);
+    assert.throws(() => parseManifest('{"relight":2}', "f"), /newer version of Relight/);
+    assert.throws(() => parseManifest('{"relight":1,"stream":"S"}', "f"), /missing required fields/);
     assert.throws(() => parseManifest("[]", "f"), isRelightError);
   });
 });

@@ -51,16 +51,16 @@ export function parseConfigEntry(given: Uint8Array, path: string): ConfigEntry {
   const { value, lines } = readEditedJson(given, { name: path, code: "BACKUP_INVALID" });
   const file = (value ?? {}) as { type?: unknown; configuration?: unknown; checksum?: unknown };
   if (typeof file.type !== "string" || typeof file.configuration !== "string" || typeof file.checksum !== "string") {
-    throw invalid("not a file of the configuration layout (type, configuration, checksum)");
+    throw invalid("not a configuration backup file (expected the fields type, configuration and checksum)");
   }
   let bytes: Uint8Array;
   try {
     bytes = fromBase64(file.configuration);
   } catch (error) {
-    throw invalid("the configuration is not base64", error);
+    throw invalid("the configuration is not valid base64", error);
   }
   if (bytesToHex(sha256(bytes)) !== file.checksum.toLowerCase()) {
-    throw new RelightError("ARCHIVE_DAMAGED", `${path}: the checksum of the configuration is wrong`, {
+    throw new RelightError("ARCHIVE_DAMAGED", `${path}: configuration checksum mismatch`, {
       context: { path },
     });
   }
@@ -68,11 +68,12 @@ export function parseConfigEntry(given: Uint8Array, path: string): ConfigEntry {
   try {
     document = JSON.parse(new TextDecoder().decode(bytes)) ?? {};
   } catch (error) {
-    throw invalid("the configuration is not JSON", error);
+    throw invalid("the configuration is not valid JSON", error);
   }
   switch (file.type.trim().toLowerCase()) {
     case "stream":
-      if (typeof document.name !== "string" || !isStreamName(document.name)) throw invalid("no usable stream name");
+      if (typeof document.name !== "string" || !isStreamName(document.name))
+        throw invalid("the stream name is missing or invalid");
       return { type: "stream", stream: document.name, config: document as { [key: string]: unknown } };
     case "consumer":
       if (
@@ -83,7 +84,7 @@ export function parseConfigEntry(given: Uint8Array, path: string): ConfigEntry {
         typeof document.config !== "object" ||
         document.config === null
       ) {
-        throw invalid("no usable consumer");
+        throw invalid("the consumer definition is missing or invalid");
       }
       return {
         type: "consumer",
@@ -96,7 +97,7 @@ export function parseConfigEntry(given: Uint8Array, path: string): ConfigEntry {
     default:
       throw new RelightError("BACKUP_INVALID", `${path}, line ${lines.get("type")}: unknown type "${file.type}"`, {
         context: { path },
-        hint: "Set it to stream or consumer, whichever the file's name says.",
+        hint: 'Set "type" to "stream" or "consumer" to match the file name.',
       });
   }
 }

@@ -42,19 +42,22 @@ export const configWords: Readonly<Record<string, readonly string[]>> = {
   persist_mode: ["default", "async"],
 };
 
-const nanoseconds = "a number of nanoseconds";
+const nanoseconds = "a duration in nanoseconds";
 const time = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 const isText = (value: unknown): value is string => typeof value === "string";
 
 /** For each kind: what a value has to be, and a function that returns it with the right type, or undefined. */
 const kinds: Readonly<Record<Kind, readonly [string, (value: unknown) => unknown]>> = {
-  number: ["a whole number", (value) => wholeNumber(value, 2 ** 64)],
-  int32: ["a whole number below 2147483648", (value) => wholeNumber(value, 2 ** 31 - 1)],
+  number: ["an integer", (value) => wholeNumber(value, 2 ** 64)],
+  int32: ["an integer below 2147483648", (value) => wholeNumber(value, 2 ** 31 - 1)],
   duration: [nanoseconds, (value) => wholeNumber(value, 2 ** 63)],
   switch: ["true or false", (value) => [true, false].find((one) => one === value || String(one) === value)],
-  text: ["a text", (value) => (isText(value) ? value : undefined)],
+  text: ["a string", (value) => (isText(value) ? value : undefined)],
   texts: ["a list of strings", (value) => ([value].flat().every(isText) ? [value].flat() : undefined)],
-  time: ["a time such as 2026-01-31T12:00:00Z", (value) => (isText(value) && time.test(value) ? value : undefined)],
+  time: [
+    "a timestamp such as 2026-01-31T12:00:00Z",
+    (value) => (isText(value) && time.test(value) ? value : undefined),
+  ],
 };
 
 type Fields = { readonly [key: string]: unknown };
@@ -75,9 +78,12 @@ export function settleConfigValues<Config extends Fields>(config: Config, { name
     const field = path.join(".");
     const where = line(field) ?? line(path.slice(0, -1).join("."));
     const at = where === undefined ? name : `${name}, line ${where}`;
-    throw new RelightError(code, `${at}: "${field}" is ${JSON.stringify(value)}, and has to be ${wanted}`, {
+    throw new RelightError(code, `${at}: "${field}" must be ${wanted}, but found ${JSON.stringify(value)}`, {
       context: { path: name, field },
-      hint: wanted === nanoseconds ? "An hour is 3600000000000." : "Correct that line, and run the command again.",
+      hint:
+        wanted === nanoseconds
+          ? "Specify the duration in nanoseconds, for example 3600000000000 for one hour."
+          : "Fix the value and run the command again.",
     });
   };
   const settle = (value: unknown, shape: Shape, path: readonly string[]): unknown => {

@@ -99,16 +99,20 @@ export function parseManifest(text: string, path: string): Manifest {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new RelightError("BACKUP_INVALID", `${path} is not JSON`, { cause: error, context: { path } });
+    throw new RelightError("BACKUP_INVALID", `${path} is not valid JSON`, { cause: error, context: { path } });
   }
   if (typeof value !== "object" || value === null || typeof value.relight !== "number") {
-    throw new RelightError("BACKUP_INVALID", `${path} is not a manifest of Relight`, { context: { path } });
+    throw new RelightError("BACKUP_INVALID", `${path} is not a Relight manifest`, { context: { path } });
   }
   if (value.relight > manifestVersion) {
-    throw new RelightError("BACKUP_INVALID", `${path} was written by a newer Relight (manifest ${value.relight})`, {
-      context: { path },
-      hint: "Use a Relight at least as new as the one that made the backup.",
-    });
+    throw new RelightError(
+      "BACKUP_INVALID",
+      `${path} was written by a newer version of Relight (manifest version ${value.relight})`,
+      {
+        context: { path },
+        hint: "Upgrade Relight to the version that created the backup, or later.",
+      },
+    );
   }
   const archive = value.archive;
   if (
@@ -119,13 +123,13 @@ export function parseManifest(text: string, path: string): Manifest {
     typeof archive.bytes !== "number" ||
     !/^[0-9a-f]{64}$/.test(archive.sha256 ?? "")
   ) {
-    throw new RelightError("BACKUP_INVALID", `${path} is not complete`, { context: { path } });
+    throw new RelightError("BACKUP_INVALID", `${path} is missing required fields`, { context: { path } });
   }
   const { checksum, ...manifest } = value;
   if (checksum !== checksumOf(manifest as Manifest)) {
-    throw new RelightError("BACKUP_INVALID", `${path} was changed after it was written: its checksum is wrong`, {
+    throw new RelightError("BACKUP_INVALID", `checksum mismatch: ${path} was modified after it was written`, {
       context: { path },
-      hint: "Move it away and restore without it. Relight then checks the archive by the checksums inside it, where it has any.",
+      hint: "Move the manifest out of the backup directory and retry. Relight will then verify only the checksums embedded in the archive, if any.",
     });
   }
   return manifest as Manifest;

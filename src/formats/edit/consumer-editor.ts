@@ -37,7 +37,7 @@ export class ConsumerEditor {
     if (this.#edit.consumers === false) {
       return {
         kept: [],
-        dropped: consumers.map(({ name }) => ({ name, reason: "consumers were not requested" })),
+        dropped: consumers.map(({ name }) => ({ name, reason: "consumers were excluded" })),
         droppedPending: 0,
         setBack: [],
       };
@@ -51,14 +51,14 @@ export class ConsumerEditor {
       // Consumer names follow the same rules as stream names.
       const unwanted = isStreamName(name)
         ? this.#edit.leaveOutConsumers?.find((left) => left.name === name)
-        : { name, reason: "its name is not valid" };
+        : { name, reason: "invalid name" };
       if (unwanted) {
         dropped.push(unwanted);
         continue;
       }
       const renamed = this.#renamed(placed(consumer));
       if (!renamed) {
-        dropped.push({ name: consumer.name, reason: "only a part of its filter is renamed" });
+        dropped.push({ name: consumer.name, reason: "the subject mapping covers only part of the consumer's filter" });
         continue;
       }
       const { state } = renamed;

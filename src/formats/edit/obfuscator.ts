@@ -19,7 +19,7 @@ export interface KeyFile {
 
 /** Hint for errors about key files. */
 export const keyFileHint =
-  "Give the file that relight archive edit --obfuscate wrote beside its backup: NAME.keys.json.";
+  "Specify the NAME.keys.json file that relight archive edit --obfuscate created next to the backup.";
 
 type Json = { readonly [key: string]: unknown };
 
@@ -66,7 +66,8 @@ export class Obfuscator {
 
   /** Starts with a secret of 32 bytes. */
   constructor(secret: Uint8Array, limits = keyFileLimits) {
-    if (secret.length !== secretBytes) throw new RangeError(`a secret has ${secretBytes} bytes, not ${secret.length}`);
+    if (secret.length !== secretBytes)
+      throw new RangeError(`expected a ${secretBytes}-byte secret but found ${secret.length} bytes`);
     this.#secret = secret;
     this.#limits = limits;
   }
@@ -79,21 +80,22 @@ export class Obfuscator {
     try {
       file = JSON.parse(text);
     } catch (error) {
-      throw new RelightError("BACKUP_INVALID", `${path} is not a key file: it is not JSON`, {
+      throw new RelightError("BACKUP_INVALID", `key file ${path} is not valid JSON`, {
         cause: error,
         context: { path },
         hint: keyFileHint,
       });
     }
     if (file?.version !== 1 || typeof file.secret !== "string" || typeof file.map !== "object" || file.map === null) {
-      throw wrong("is not the key file of an obfuscated backup");
+      throw wrong("is not an obfuscation key file");
     }
     const secret = decodeSecret(file.secret);
-    if (secret?.length !== secretBytes) throw wrong(`has a secret that is not base64 of ${secretBytes} bytes`);
+    if (secret?.length !== secretBytes)
+      throw wrong(`contains an invalid secret (expected ${secretBytes} bytes in base64)`);
     const obfuscator = new Obfuscator(secret);
     for (const [token, original] of Object.entries(file.map)) {
       if (typeof original !== "string" || obfuscator.#hash(subjectBytes(original)) !== token)
-        throw wrong(`has a wrong original for "${token}": its secret does not match`);
+        throw wrong(`contains an entry for "${token}" that does not match the secret`);
       // Keep all of them, even above the limit, so that nothing already in the file is lost.
       obfuscator.#note(original, token);
     }

@@ -169,8 +169,8 @@ export const describeHead = (content: ContentNumbers, consumers: readonly Archiv
 ];
 
 function tooLarge(sequence: number): RelightError {
-  return new RelightError("USAGE", `the message with sequence ${sequence} is too large for a v1 archive`, {
-    hint: "A v1 archive holds messages of up to 32 MiB; make a v2 archive, which nats-server 2.15 and newer restore.",
+  return new RelightError("USAGE", `message ${sequence} is too large for a v1 archive`, {
+    hint: "Create a v2 archive (requires nats-server 2.15 or later). v1 archives are limited to 32 MiB per message.",
     context: { sequence },
   });
 }

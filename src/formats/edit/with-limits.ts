@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import type { ArchiveReport } from "../archive/archive-report.ts";
 import type { EntryBatch, ReadArchive } from "../archive/archive-sink.ts";
 import { LiveReader } from "../archive/live-reader.ts";
@@ -71,7 +72,7 @@ export function* limitPasses(
   }
   const gone = live.messages - kept.count;
   if (gone === 0 || !content) return report;
-  const message = `${gone} messages are skipped, as the stream's limits or a purge had removed them; the archive has no index that marks them`;
+  const message = `skipped ${countText(gone, "message")} already removed by stream limits or a purge (the archive has no index)`;
   return {
     ...report,
     live: { messages: kept.count, firstSequence: kept.first, lastSequence: kept.last, ...content, ranges: kept },

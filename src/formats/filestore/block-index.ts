@@ -26,7 +26,7 @@ export interface BlockIndex {
 export function decodeBlockIndex(bytes: Uint8Array): BlockIndex {
   const reader = new ByteReader(bytes);
   const [magic, version] = [reader.u8(), reader.u8()];
-  if (magic !== 22 || (version !== 1 && version !== 2)) throw new MalformedBytes("it is not the index of a block");
+  if (magic !== 22 || (version !== 1 && version !== 2)) throw new MalformedBytes("not a valid block index");
   const messages = reader.uvarint();
   const size = reader.uvarint();
   const firstSequence = reader.uvarint();
@@ -39,7 +39,7 @@ export function decodeBlockIndex(bytes: Uint8Array): BlockIndex {
   // A block that never had messages has zeros for both.
   const none = lastSequence < firstSequence || (messages === 0 && deletedCount === 0);
   const live = none ? deleted : SequenceRanges.from([[firstSequence, lastSequence]]).difference(deleted);
-  if (live.count !== messages) throw new MalformedBytes("the counts of the index of a block do not agree");
+  if (live.count !== messages) throw new MalformedBytes("inconsistent message counts in block index");
   return { messages, bytes: size, firstSequence, firstTime, lastSequence, lastTime, lastChecksum, live };
 }
 
@@ -54,7 +54,7 @@ function deltas(reader: ByteReader, first: number, count: number): SequenceRange
   const ranges = new SequenceRanges();
   for (const sequence of sequences.subarray(0, found).sort()) {
     if (ranges.runs > 0 && sequence === ranges.last)
-      throw new MalformedBytes("the index of a block lists a deleted message twice");
+      throw new MalformedBytes("duplicate deleted sequence in block index");
     ranges.append(sequence);
   }
   return ranges;

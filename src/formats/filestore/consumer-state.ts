@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import { ByteReader, MalformedBytes } from "../byte-reader.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { type PendingAcks, PendingColumns, type Redelivered } from "./pending-columns.ts";
@@ -28,8 +29,7 @@ const second = 1_000_000_000n;
 export function decodeConsumerState(bytes: Uint8Array): ConsumerState {
   const reader = new ByteReader(bytes);
   const [magic, version] = [reader.u8(), reader.u8()];
-  if (magic !== 22 || (version !== 1 && version !== 2))
-    throw new MalformedBytes("a consumer state of an unknown version");
+  if (magic !== 22 || (version !== 1 && version !== 2)) throw new MalformedBytes("unsupported consumer state version");
   const ackFloor = { consumer: reader.uvarint(), stream: reader.uvarint() };
   const delivered = { consumer: reader.uvarint(), stream: reader.uvarint() };
   if (version === 1) {
@@ -39,7 +39,8 @@ export function decodeConsumerState(bytes: Uint8Array): ConsumerState {
   }
   const pending = readPending(reader, version, ackFloor);
   const redelivered = readRedelivered(reader, ackFloor);
-  if (reader.remaining > 0) throw new MalformedBytes(`a consumer state with ${reader.remaining} bytes too many`);
+  if (reader.remaining > 0)
+    throw new MalformedBytes(`consumer state has ${countText(reader.remaining, "trailing byte")}`);
   return { delivered, ackFloor, pending, redelivered };
 }
 
@@ -52,7 +53,7 @@ function readPending(reader: ByteReader, version: number, floor: SequencePair): 
     const stream = above(floor.stream, reader);
     const consumer = version === 2 ? above(floor.consumer, reader) : 0;
     const delta = reader.varint();
-    if (stream === 0) throw new MalformedBytes("a consumer state with a pending sequence 0");
+    if (stream === 0) throw new MalformedBytes("invalid pending sequence 0 in consumer state");
     pending.add(stream, consumer, (version === 1 ? base + delta : base - delta) * second);
   }
   return pending.build();
@@ -68,7 +69,7 @@ function readRedelivered(reader: ByteReader, floor: SequencePair): Redelivered {
 /** Reads a distance from a floor. A value below the floor wraps around at 2^64. */
 function above(floor: number, reader: ByteReader): number {
   const value = BigInt.asUintN(64, BigInt(floor) + reader.uvarint64());
-  if (value > BigInt(Number.MAX_SAFE_INTEGER)) throw new MalformedBytes("a consumer state with an impossible sequence");
+  if (value > BigInt(Number.MAX_SAFE_INTEGER)) throw new MalformedBytes("invalid sequence number in consumer state");
   return Number(value);
 }
 

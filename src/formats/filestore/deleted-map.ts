@@ -21,8 +21,7 @@ export function decodeDeletedMapHead(bytes: Uint8Array): DeletedMapHead {
   const reader = new ByteReader(bytes);
   const magic = reader.u8();
   const version = reader.u8();
-  if (magic !== 22 || (version !== 1 && version !== 2))
-    throw new MalformedBytes("a map of deletes of an unknown version");
+  if (magic !== 22 || (version !== 1 && version !== 2)) throw new MalformedBytes("unsupported delete map version");
   const words = version === 1 ? 64 : 32;
   return { nodes: reader.u32(), size: reader.u32(), words, nodeBytes: 8 + 8 * words + 2 };
 }
@@ -50,7 +49,7 @@ export class DeletedMapBuilder {
     this.#bytes.set(node.subarray(0, length), at);
     const base = new ByteReader(node).u64();
     if (base > BigInt(Number.MAX_SAFE_INTEGER - 64 * this.#head.words))
-      throw new MalformedBytes("a sequence is too large");
+      throw new MalformedBytes("sequence number is too large");
     this.#bases.push({ base: Number(base), at });
   }
 
@@ -61,13 +60,13 @@ export class DeletedMapBuilder {
     this.#bases.sort((a, b) => a.base - b.base);
     let next = 0;
     for (const { base, at } of this.#bases) {
-      if (base < next) throw new MalformedBytes("a map of deletes holds a sequence twice");
+      if (base < next) throw new MalformedBytes("duplicate sequence number in delete map");
       next = base + 64 * this.#head.words;
       for (let half = 0; half < 2 * this.#head.words; half++) {
         appendBits(ranges, base + 32 * half, view.getUint32(at + 8 + 4 * half, true));
       }
     }
-    if (ranges.count !== this.#head.size) throw new MalformedBytes("a map of deletes counts wrongly");
+    if (ranges.count !== this.#head.size) throw new MalformedBytes("inconsistent entry count in delete map");
     return ranges;
   }
 }

@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import { VarintReader } from "../byte-reader.ts";
 import { damaged } from "../damaged.ts";
 import type { Parsing, Window } from "../window.ts";
@@ -47,13 +48,13 @@ export class HashedEntry extends VarintReader {
   }
 
   u8(): number {
-    if (this.#at >= this.#end) throw this.damaged("it ends too early");
+    if (this.#at >= this.#end) throw this.damaged("unexpected end of data");
     return this.#bytes[this.#at++] as number;
   }
 
   /** Returns a view of bytes that is valid until the next {@link want}. */
   take(length: number): Uint8Array {
-    if (length > this.available) throw this.damaged("it ends too early");
+    if (length > this.available) throw this.damaged("unexpected end of data");
     const bytes = this.#bytes.subarray(this.#at, this.#at + length);
     this.#at += length;
     return bytes;
@@ -61,11 +62,11 @@ export class HashedEntry extends VarintReader {
 
   /** Reads and checks the final hash, after everything else was read. Throws ARCHIVE_DAMAGED if it is wrong. */
   *end(): Parsing {
-    if (this.rest !== 0) throw this.damaged(`${this.rest} bytes too many`);
+    if (this.rest !== 0) throw this.damaged(`${countText(this.rest, "unexpected trailing byte")}`);
     this.#flush();
     while (this.#window.length < 8) yield;
     const stored = this.#window.kernels.view.getBigUint64(this.#window.start, true);
-    if (stored !== this.#hash.digest()) throw this.damaged("its checksum is wrong");
+    if (stored !== this.#hash.digest()) throw this.damaged("checksum mismatch");
     this.#window.consume(8);
   }
 

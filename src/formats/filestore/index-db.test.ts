@@ -117,24 +117,24 @@ describe("damage in index.db", () => {
   });
 
   it("V1-30 is an index of another stream", () => {
-    refuses(indexDb("OTHER", sample), /its checksum is wrong/);
+    refuses(indexDb("OTHER", sample), /checksum mismatch/);
   });
 
   it("V1-30 is one that is longer or shorter than it says", () => {
-    refuses(bytes.subarray(0, 20), /too few/);
-    for (const size of [40, bytes.length - 1]) refuses(bytes.subarray(0, size), /ends too early|checksum/);
+    refuses(bytes.subarray(0, 20), /too short/);
+    for (const size of [40, bytes.length - 1]) refuses(bytes.subarray(0, size), /unexpected end of data|checksum/);
     const longer = new Uint8Array(bytes.length + 5);
     longer.set(bytes);
-    refuses(longer, /5 bytes too many/);
+    refuses(longer, /5 unexpected trailing bytes/);
   });
 
   it("V1-31 is an unknown version or magic", () => {
     const newer = bytes.slice();
     newer[1] = 5;
-    refuses(newer, /unknown version 5/);
+    refuses(newer, /unsupported index version 5/);
     const other = bytes.slice();
     other[0] = 22;
-    refuses(other, /not the index of a filestore/);
+    refuses(other, /not a valid filestore index/);
   });
 
   it("V1-32 is a count that no file could hold: nothing is allocated for it", () => {
@@ -142,7 +142,7 @@ describe("damage in index.db", () => {
     const map = indexDb("S", { blocks: [{ number: 1, first: 1, last: 9, deleted: [3] }] }).slice();
     const head = map.findIndex((byte, at) => byte === 22 && map[at + 1] === 2 && map[at + 2] === 1);
     map.set([0xff, 0xff, 0xff, 0xff], head + 2);
-    refuses(map, /a map of deletes cannot have 4294967295 nodes/);
+    refuses(map, /invalid node count 4294967295/);
     const subject = Uint8Array.from([
       11,
       4,
@@ -161,7 +161,7 @@ describe("damage in index.db", () => {
       0x40,
       ...new Array(60).fill(0),
     ]);
-    refuses(subject, /a subject of [0-9]+ bytes/);
+    refuses(subject, /subject is too long \([0-9]+ bytes/);
     const blocks = Uint8Array.from([
       11,
       4,
@@ -180,7 +180,7 @@ describe("damage in index.db", () => {
       0x0f,
       ...new Array(60).fill(0),
     ]);
-    refuses(blocks, /an index cannot have [0-9]{12} blocks/);
+    refuses(blocks, /invalid block count [0-9]{12} in index/);
   });
 
   it("V1-32 is a block that begins before the one in front of it ends", () => {
@@ -188,6 +188,6 @@ describe("damage in index.db", () => {
       { number: 1, first: 1, last: 10 },
       { number: 2, first: 10, last: 20 },
     ];
-    refuses(indexDb("S", { blocks }), /block 2 begins before/);
+    refuses(indexDb("S", { blocks }), /block 2 overlaps/);
   });
 });

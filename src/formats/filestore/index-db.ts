@@ -56,11 +56,11 @@ const itemBytes = 100;
  */
 export function* parseIndexDb(window: Window, name: string, size: number, key: Uint8Array): Parsing<IndexDb> {
   const entry = new HashedEntry(window, name, size, key);
-  if (size < minBytes) throw entry.damaged(`${size} bytes are too few for an index`);
+  if (size < minBytes) throw entry.damaged(`index is too short (${size} bytes)`);
   yield* entry.want(itemBytes);
   const [found, version] = [entry.u8(), entry.u8()];
-  if (found !== magic) throw entry.damaged("it is not the index of a filestore");
-  if (version < 1 || version > newestVersion) throw entry.damaged(`an index of the unknown version ${version}`);
+  if (found !== magic) throw entry.damaged("not a valid filestore index");
+  if (version < 1 || version > newestVersion) throw entry.damaged(`unsupported index version ${version}`);
   const messages = entry.uvarint();
   const bytes = entry.uvarint();
   const firstSequence = entry.uvarint();
@@ -70,7 +70,7 @@ export function* parseIndexDb(window: Window, name: string, size: number, key: U
   const subjects = yield* skipSubjects(entry, version);
   yield* entry.want(itemBytes);
   const blockCount = entry.uvarint();
-  if (blockCount > maxBlocks) throw entry.damaged(`an index cannot have ${blockCount} blocks`);
+  if (blockCount > maxBlocks) throw entry.damaged(`invalid block count ${blockCount} in index`);
   const blocks: IndexedBlock[] = [];
   const live = new SequenceRanges();
   for (let index = 0; index < blockCount; index++) {
@@ -90,7 +90,7 @@ function* skipSubjects(entry: HashedEntry, version: number): Parsing<number> {
   for (let index = 0; index < subjects; index++) {
     if (entry.available < itemBytes) yield* entry.want(itemBytes);
     const length = entry.uvarint();
-    if (length > maxSubjectBytes) throw entry.damaged(`a subject of ${length} bytes is too long`);
+    if (length > maxSubjectBytes) throw entry.damaged(`subject is too long (${length} bytes)`);
     if (entry.available < length + itemBytes) yield* entry.want(length + itemBytes);
     entry.take(length);
     const total = entry.uvarint();
@@ -118,8 +118,7 @@ function* parseBlock(
   const deleted = deletedCount > 0 ? yield* parseDeleted(entry) : new SequenceRanges();
   const before = live.count;
   if (last >= first) {
-    if (first <= live.last && live.runs > 0)
-      throw entry.damaged(`block ${number} begins before the block in front of it ends`);
+    if (first <= live.last && live.runs > 0) throw entry.damaged(`block ${number} overlaps the previous block`);
     for (const [runFirst, runLast] of SequenceRanges.from([[first, last]]).difference(deleted)) {
       live.appendRun(runFirst, runLast);
     }
@@ -131,7 +130,7 @@ function* parseDeleted(entry: HashedEntry): Parsing<SequenceRanges> {
   try {
     yield* entry.want(deletedMapHeadBytes);
     const head = decodeDeletedMapHead(entry.take(deletedMapHeadBytes));
-    if (head.nodes > maxMapNodes) throw entry.damaged(`a map of deletes cannot have ${head.nodes} nodes`);
+    if (head.nodes > maxMapNodes) throw entry.damaged(`invalid node count ${head.nodes} in delete map`);
     const builder = new DeletedMapBuilder(head);
     for (let node = 0; node < head.nodes; node++) {
       if (entry.available < head.nodeBytes) yield* entry.want(head.nodeBytes);

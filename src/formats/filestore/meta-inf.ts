@@ -32,7 +32,7 @@ export function decodeStreamMeta(bytes: Uint8Array): StreamMeta {
   const { Created: created, ...config } = value;
   const { name } = config;
   if (typeof created !== "string" || typeof name !== "string" || name === "") {
-    throw new MalformedBytes("it does not describe a stream");
+    throw new MalformedBytes("invalid stream metadata");
   }
   return { name, created, config: { ...config, name }, text };
 }
@@ -43,8 +43,7 @@ export function decodeStreamMeta(bytes: Uint8Array): StreamMeta {
  */
 export function decodeConsumerMeta(bytes: Uint8Array): ConsumerMeta {
   const { Created: created, Name: name, ...config } = decodeObject(bytes).value;
-  if (typeof created !== "string" || typeof name !== "string")
-    throw new MalformedBytes("it does not describe a consumer");
+  if (typeof created !== "string" || typeof name !== "string") throw new MalformedBytes("invalid consumer metadata");
   return { name, created, config };
 }
 
@@ -53,7 +52,7 @@ const maxDepth = 100;
 
 /** Decodes bytes that must be a JSON object in UTF-8. Throws MalformedBytes. */
 export function decodeObject(bytes: Uint8Array): { readonly value: OpenJson; readonly text: string } {
-  if (isTooDeep(bytes)) throw new MalformedBytes("JSON that is nested too deeply");
+  if (isTooDeep(bytes)) throw new MalformedBytes("JSON is nested too deeply");
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
     const value: unknown = JSON.parse(text);
@@ -61,7 +60,7 @@ export function decodeObject(bytes: Uint8Array): { readonly value: OpenJson; rea
   } catch {
     // The error is thrown below, without the parser's reason.
   }
-  throw new MalformedBytes("it is not a JSON object");
+  throw new MalformedBytes("not a valid JSON object");
 }
 
 const [quote, backslash] = [0x22, 0x5c];

@@ -79,7 +79,7 @@ export class PendingColumns {
     const [stream, consumer, time] = [this.#stream, this.#consumer, this.#time];
     const sorted = stream.slice(0, this.#length).sort();
     for (let row = 1; row < sorted.length; row++) {
-      if (sorted[row] === sorted[row - 1]) throw new MalformedBytes("a consumer state names a sequence twice");
+      if (sorted[row] === sorted[row - 1]) throw new MalformedBytes("duplicate sequence number in consumer state");
     }
     for (let row = 0; row < sorted.length; row++) {
       for (let place = placeOf(stream[row] as number, sorted); place !== row; ) {

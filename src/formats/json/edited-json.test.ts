@@ -31,7 +31,7 @@ describe("JSON that people have edited", () => {
     assert.throws(
       () => read(bytes),
       (error) =>
-        isRelightError(error) && /f\.json, line 3: .*code page/.test(error.message) && /UTF-8/.test(error.hint),
+        isRelightError(error) && /f\.json, line 3: .*Windows-1252/.test(error.message) && /UTF-8/.test(error.hint),
     );
   });
 
@@ -39,14 +39,14 @@ describe("JSON that people have edited", () => {
     const value = { a: [1, 2], b: true };
     assert.deepEqual(read(Buffer.from('// mine\n{ "a": [1, 2,], /* was false */ "b": true, }\n')), value);
     const faults: readonly (readonly [text: string, message: RegExp])[] = [
-      ['{\n "a": 1\n "b": 2 }', /line 3: a comma is missing/],
-      ["{\n “a”: 1 }", /line 2: strings need straight double quotes/],
-      ['{ "a": 1,\n "a": 2 }', /line 2: the field "a" is there twice/],
-      ['{ "a": 1', /line 1: it ends too early/],
-      ['{ "a": 01 }', /line 1: this is not JSON/],
-      ["{} x", /there is more text after its end/],
-      ['{ "a": "x\ny" }', /line 1: a string does not end/],
-      ["[".repeat(100_000), /nested too deeply/],
+      ['{\n "a": 1\n "b": 2 }', /line 3: expected a comma/],
+      ["{\n “a”: 1 }", /line 2: strings must use straight double quotes/],
+      ['{ "a": 1,\n "a": 2 }', /line 2: duplicate field "a"/],
+      ['{ "a": 1', /line 1: unexpected end of input/],
+      ['{ "a": 01 }', /line 1: unexpected character/],
+      ["{} x", /unexpected text after the JSON value/],
+      ['{ "a": "x\ny" }', /line 1: unterminated string/],
+      ["[".repeat(100_000), /nesting exceeds/],
     ];
     for (const [text, message] of faults) {
       assert.throws(

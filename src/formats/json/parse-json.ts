@@ -51,7 +51,7 @@ export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): 
       return found;
     } catch {
       // Millions of escapes or comments in a row overflow the stack of the pattern.
-      return fail("a string or a comment is too long");
+      return fail("string or comment is too long");
     }
   };
   const next = (): string => {
@@ -60,14 +60,14 @@ export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): 
   };
 
   const value = (path: string, depth: number, isListed = false): unknown => {
-    if (depth > deepestNesting) fail(`it is nested too deeply: more than ${deepestNesting} levels`);
+    if (depth > deepestNesting) fail(`nesting exceeds ${deepestNesting} levels`);
     const first = next();
     count += isListed && first >= "0" && first <= "9" ? listedNumber : 1;
-    if (count > mostValues) fail("it has too many values");
+    if (count > mostValues) fail("too many values");
     if (first === "{") return object(path, depth);
     if (first === "[") return array(path, depth);
     if (first === '"')
-      return JSON.parse(take(string) ?? fail("a string does not end, or it holds a line break or a single \\"));
+      return JSON.parse(take(string) ?? fail("unterminated string, or unescaped line break or backslash"));
     const other = take(word) ?? take(number);
     if (other === undefined || /[\w.]/.test(text[at] ?? "")) return fail(unexpected(first));
     return JSON.parse(other);
@@ -79,16 +79,16 @@ export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): 
     while (next() !== "}") {
       const start = at;
       if (text[at] !== '"') fail(unexpected(text[at] ?? ""));
-      const name = JSON.parse(take(string) ?? fail("a field's name does not end")) as string;
-      if (names.has(name)) fail(`the field "${name}" is there twice`, start);
+      const name = JSON.parse(take(string) ?? fail("unterminated field name")) as string;
+      if (names.has(name)) fail(`duplicate field "${name}"`, start);
       names.add(name);
       const inner = path === "" ? name : `${path}.${name}`;
       if (inner.length <= longestPath) lines.set(inner, lineAt(start));
-      if (next() !== ":") fail(`a colon is missing after the name of a field`);
+      if (next() !== ":") fail("expected a colon after the field name");
       at++;
       fields.push([name, value(inner, depth + 1)]);
       if (next() === ",") at++;
-      else if (next() !== "}") fail(unexpected(next(), "a comma is missing"));
+      else if (next() !== "}") fail(unexpected(next(), "expected a comma"));
     }
     at++;
     return Object.fromEntries(fields);
@@ -99,14 +99,14 @@ export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): 
     while (next() !== "]") {
       values.push(value(`${path}.${values.length}`, depth + 1, true));
       if (next() === ",") at++;
-      else if (next() !== "]") fail(unexpected(next(), "a comma is missing"));
+      else if (next() !== "]") fail(unexpected(next(), "expected a comma"));
     }
     at++;
     return values;
   };
 
   const whole = value("", 0);
-  if (next() !== "") fail("there is more text after its end");
+  if (next() !== "") fail("unexpected text after the JSON value");
   return { value: whole, lines };
 }
 
@@ -121,14 +121,14 @@ export function excessOf(text: string, mostValues: number): string | undefined {
     else if (character === "[" || character === "{") [depth, values] = [depth + 1, values + 1];
     else if (character === "]" || character === "}") depth--;
     else if (character === ",") values++;
-    if (depth > deepestNesting) return `it is nested more than ${deepestNesting} levels deep`;
-    if (values > mostValues) return "it has too many values";
+    if (depth > deepestNesting) return `nesting exceeds ${deepestNesting} levels`;
+    if (values > mostValues) return "too many values";
   }
   return undefined;
 }
 
-function unexpected(character: string, otherwise = "this is not JSON"): string {
-  if (character === "") return "it ends too early";
-  if (/[“”„‟«»'‘’]/.test(character)) return `strings need straight double quotes ("), not ${character}`;
+function unexpected(character: string, otherwise = "unexpected character"): string {
+  if (character === "") return "unexpected end of input";
+  if (/[“”„‟«»'‘’]/.test(character)) return `strings must use straight double quotes ("), not ${character}`;
   return otherwise;
 }

@@ -29,8 +29,8 @@ function decode(bytes: Uint8Array, encoding: string): DecodedText {
     return {
       kind: "fault",
       line,
-      reason: "it is not UTF-8, but probably in an older code page (Windows-1252, ISO 8859-1)",
-      hint: "Open it in an editor, check that the text is right, and save it as UTF-8.",
+      reason: "invalid UTF-8 (the file is probably encoded as Windows-1252 or ISO 8859-1)",
+      hint: "Open the file in an editor, check the text, and save it as UTF-8.",
     };
   }
 }
@@ -54,9 +54,9 @@ export function readEditedJson(bytes: Uint8Array, { name, code, mostValues }: Ed
     return parseJson(text, mostValues);
   } catch (error) {
     if (!(error instanceof JsonFault)) throw error;
-    throw new RelightError(code, `${name} is not JSON: line ${error.line}: ${error.message}`, {
+    throw new RelightError(code, `${name} is not valid JSON: line ${error.line}: ${error.message}`, {
       context: { path: name, line: error.line },
-      hint: "Correct that line, and run the command again.",
+      hint: "Fix the JSON syntax and run the command again.",
     });
   }
 }

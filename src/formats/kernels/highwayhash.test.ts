@@ -46,6 +46,6 @@ describe("HighwayHash-64", () => {
   }
 
   it("refuses a key that is not 32 bytes long", () => {
-    assert.throws(() => kernels.setHighwayKey(new Uint8Array(31)), /32 bytes, not 31/);
+    assert.throws(() => kernels.setHighwayKey(new Uint8Array(31)), /32-byte .* found 31/);
   });
 });

@@ -205,7 +205,7 @@ export class Kernels {
 
   /** Sets the key of {@link highway64} and {@link scanRecords}: 32 bytes. */
   setHighwayKey(key: Uint8Array): void {
-    if (key.length !== 32) throw new RangeError(`a HighwayHash key has 32 bytes, not ${key.length}`);
+    if (key.length !== 32) throw new RangeError(`expected a 32-byte HighwayHash key but found ${key.length} bytes`);
     this.#bytes.set(key, this.#keyAt);
     this.#exports.highwayKey(this.#keyAt);
   }
@@ -366,7 +366,7 @@ function withSharedMemory(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuff
   // imports.
   const unshared = [3, ...new TextEncoder().encode("env"), 6, ...new TextEncoder().encode("memory"), 2, 1];
   const at = module.findIndex((_, start) => unshared.every((byte, index) => module[start + index] === byte));
-  if (at < 0) throw new Error("the kernels import no memory");
+  if (at < 0) throw new Error("the WebAssembly module has no memory import");
   module[at + unshared.length - 1] = 3;
   return module;
 }

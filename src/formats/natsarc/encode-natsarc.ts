@@ -104,7 +104,9 @@ export function* natsarcHead(
     for (const piece of bodyOf(description)) {
       left -= piece.length;
       if (left < 0) {
-        throw new RangeError(`${description.name} has ${descriptionBytes(description)} bytes and a place of ${size}`);
+        throw new RangeError(
+          `${description.name} needs ${descriptionBytes(description)} bytes, but only ${size} are reserved`,
+        );
       }
       yield piece;
     }

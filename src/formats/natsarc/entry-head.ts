@@ -34,7 +34,7 @@ export function decodeEntryHead(bytes: Uint8Array): EntryHead | undefined {
     const sequence = reader.uvarint();
     const headerBytes = reader.uvarint();
     const payloadBytes = reader.uvarint();
-    if (nameBytes > maxNameBytes) throw new MalformedBytes(`an entry with a name of ${nameBytes} bytes`);
+    if (nameBytes > maxNameBytes) throw new MalformedBytes(`entry name is too long (${nameBytes} bytes)`);
     return { nameBytes, timestamp, sequence, headerBytes, payloadBytes, headBytes: reader.at };
   } catch (error) {
     if (error instanceof MalformedBytes && bytes.length < maxHeadBytes && reader.remaining === 0) return undefined;

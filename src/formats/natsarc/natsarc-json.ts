@@ -23,7 +23,7 @@ export function decodeStateJson(bytes: Uint8Array): StreamStateJson {
     if (!isCount(value[key])) throw new MalformedBytes(`"${key}" is missing or not a number`);
   }
   for (const key of ["first_ts", "last_ts"]) {
-    if (typeof value[key] !== "string") throw new MalformedBytes(`"${key}" is missing or not a time`);
+    if (typeof value[key] !== "string") throw new MalformedBytes(`"${key}" is missing or not a timestamp`);
   }
   return value as unknown as StreamStateJson;
 }
@@ -41,10 +41,10 @@ export interface ConsumerEntry {
 export function decodeConsumerJson(bytes: Uint8Array): ConsumerEntry {
   const { text } = decodeObject(bytes);
   const value = JSON.parse(text, exactIntegers) as { config?: unknown; state?: unknown };
-  if (!isObject(value.config)) throw new MalformedBytes("the configuration of a consumer is missing");
+  if (!isObject(value.config)) throw new MalformedBytes("consumer configuration is missing");
   const config = plainNumbers(value.config) as OpenJson;
   if (value.state === undefined || value.state === null) return { config };
-  if (!isObject(value.state)) throw new MalformedBytes("the state of a consumer is missing");
+  if (!isObject(value.state)) throw new MalformedBytes("consumer state is missing");
   const { delivered, ack_floor: ackFloor, pending, redelivered: again } = value.state;
   return {
     config,
@@ -111,5 +111,5 @@ function isCount(value: unknown): value is number {
 }
 
 function malformed(): MalformedBytes {
-  return new MalformedBytes("the state of a consumer is malformed");
+  return new MalformedBytes("malformed consumer state");
 }

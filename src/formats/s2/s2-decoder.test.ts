@@ -105,12 +105,12 @@ describe("S2Decoder", () => {
   });
 
   it("S2-1: rejects input without a stream identifier, and empty input", () => {
-    assertRefused(new Uint8Array(0), /empty/, 0);
-    assertRefused(stored(randomBytes(10, 1)), /no S2 stream begins here/, 0);
-    assertRefused(Buffer.concat([chunk(0xfe, [0, 0]), identifier]), /no S2 stream begins here/, 0);
-    assertRefused(Buffer.from("NATSARC1 and more"), /no S2 stream begins here/, 0);
+    assertRefused(new Uint8Array(0), /no data found/, 0);
+    assertRefused(stored(randomBytes(10, 1)), /not S2-compressed data/, 0);
+    assertRefused(Buffer.concat([chunk(0xfe, [0, 0]), identifier]), /not S2-compressed data/, 0);
+    assertRefused(Buffer.from("NATSARC1 and more"), /not S2-compressed data/, 0);
     for (const text of ["S2sTwo", "snappy", "S2sTw", "S2sTwO.", ""])
-      assertRefused(chunk(0xff, Buffer.from(text)), /unknown stream identifier/, 0);
+      assertRefused(chunk(0xff, Buffer.from(text)), /unknown S2 stream identifier/, 0);
   });
 
   it("S2-2: takes concatenated streams for one, of S2 and Snappy alike", () => {
@@ -118,7 +118,7 @@ describe("S2Decoder", () => {
     const stream = Buffer.concat([snappyIdentifier, stored(one), identifier, identifier, stored(two)]);
     assert.deepEqual(decode(stream).bytes, Buffer.concat([one, two]));
     assert.equal(decode(identifier).bytes.length, 0);
-    assertRefused(Buffer.concat([identifier, chunk(0xff, Buffer.from("S2sTwX"))]), /unknown stream identifier/, 10);
+    assertRefused(Buffer.concat([identifier, chunk(0xff, Buffer.from("S2sTwX"))]), /unknown S2 stream identifier/, 10);
   });
 
   it("S2-3: refuses a block whose CRC is wrong, names where it begins, and shows nothing of it", () => {
@@ -130,7 +130,7 @@ describe("S2Decoder", () => {
     for (const damaged of [damagedStored, damagedBlock]) {
       const begin = Buffer.concat([identifier, stored(good)]);
       const stream = Buffer.concat([begin, damaged, stored(good)]);
-      assertRefused(stream, new RegExp(`checksum of a block is wrong, at offset ${begin.length} of`), begin.length);
+      assertRefused(stream, new RegExp(`block checksum mismatch \\(at offset ${begin.length} of`), begin.length);
       const window = new Window(Kernels.create());
       const decoder = new S2Decoder(window);
       assert.throws(() => {
@@ -161,33 +161,37 @@ describe("S2Decoder", () => {
     const before = kernels.bytes.length;
     assert.throws(
       () => decoder.push(chunk(0x00, [0, 0, 0, 0, ...uvarint(maxBlockBytes + 1), 0])),
-      /a block of 4194305 bytes/,
+      /block is too large \(4194305 bytes/,
     );
     assert.equal(kernels.bytes.length, before);
     for (const size of [maxBlockBytes + 1, 2 ** 31, 2 ** 32 - 1]) {
       assertRefused(
         Buffer.concat([identifier, chunk(0x00, [0, 0, 0, 0, ...uvarint(size), 0])]),
-        new RegExp(`a block of ${size} bytes`),
+        new RegExp(`block is too large \\(${size} bytes`),
         10,
       );
     }
     assertRefused(
       Buffer.concat([identifier, chunk(0x00, [0, 0, 0, 0, 128, 128, 128, 128, 128, 1])]),
-      /a block without a size/,
+      /block size is missing/,
       10,
     );
-    assertRefused(Buffer.concat([identifier, chunk(0x00, [0, 0, 0, 0])]), /a block without a size/, 10);
+    assertRefused(Buffer.concat([identifier, chunk(0x00, [0, 0, 0, 0])]), /block size is missing/, 10);
     // The chunk's header is enough to reject a chunk or stored block that is too large.
-    assertRefused(Buffer.concat([identifier, Buffer.from([0x00, 255, 255, 255])]), /a chunk of 16777215 bytes/, 10);
+    assertRefused(
+      Buffer.concat([identifier, Buffer.from([0x00, 255, 255, 255])]),
+      /chunk is too large \(16777215 bytes/,
+      10,
+    );
     const tooLarge = Buffer.concat([identifier, Buffer.from([0x01, 5, 0, 0x40]), Buffer.alloc(maxBlockBytes + 5)]);
-    assertRefused(tooLarge, /a block of 4194305 bytes/, 10);
+    assertRefused(tooLarge, /block is too large \(4194305 bytes/, 10);
   });
 
   it("S2-5: refuses chunks of the types 0x02 to 0x7f, and blocks too short for their CRC", () => {
     for (let type = 0x02; type <= 0x7f; type++) {
       assertRefused(
         Buffer.concat([identifier, chunk(type, [1, 2, 3, 4, 5])]),
-        new RegExp(`unknown type 0x${type.toString(16).padStart(2, "0")}`),
+        new RegExp(`unknown chunk type 0x${type.toString(16).padStart(2, "0")}`),
         10,
       );
     }
@@ -223,11 +227,11 @@ describe("S2Decoder", () => {
         const { bytes } = decode(stream);
         assert.deepEqual(bytes, smallBytes.subarray(0, bytes.length));
       } else {
-        assertRefused(stream, cut === 0 ? /empty/ : /cut off/);
+        assertRefused(stream, cut === 0 ? /no data found/ : /truncated/);
       }
     }
     const skipped = Buffer.concat([identifier, chunk(0xfe, [1, 2, 3])]);
-    for (const cut of [11, 13, 14, 16]) assertRefused(skipped.subarray(0, cut), /cut off/, 10);
+    for (const cut of [11, 13, 14, 16]) assertRefused(skipped.subarray(0, cut), /truncated/, 10);
   });
 
   it("S2-9: gives the same bytes however the input is cut into pieces", () => {

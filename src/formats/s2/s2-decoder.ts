@@ -54,9 +54,9 @@ export class S2Decoder {
     const head = this.#window.kernels.view.getUint32(this.#chunk, true);
     const type = head & 0xff;
     const length = head >>> 8;
-    if (!this.#identified && type !== ChunkType.identifier) throw this.#damaged("no S2 stream begins here");
+    if (!this.#identified && type !== ChunkType.identifier) throw this.#damaged("not S2-compressed data");
     if (isSkippable(type)) return taken + this.#skip(input.length - taken, length);
-    if (length > maxChunkBytes) throw this.#damaged(`a chunk of ${length} bytes`);
+    if (length > maxChunkBytes) throw this.#damaged(`chunk is too large (${length} bytes)`);
     if (type === ChunkType.uncompressed && length >= crcBytes) return this.#store(input, taken, length);
     if (headBytes + length > this.#chunkRoom) this.#makeRoom(headBytes + length);
     const body = this.#fill(input, taken, headBytes + length);
@@ -69,8 +69,8 @@ export class S2Decoder {
 
   /** Ends the input. Throws ARCHIVE_DAMAGED if it is cut inside a chunk or has no stream identifier. */
   end(): void {
-    if (this.#have > 0) throw this.#damaged("the stream is cut off in the middle of a block");
-    if (!this.#identified) throw this.#damaged("the stream is empty");
+    if (this.#have > 0) throw this.#damaged("compressed block is truncated");
+    if (!this.#identified) throw this.#damaged("no data found");
   }
 
   /** Copies input from `from` on until the chunk has `wanted` bytes; returns the number of bytes copied. */
@@ -86,7 +86,7 @@ export class S2Decoder {
   /** Reads a stored block. It is added to the window only when its checksum is right. */
   #store(input: Uint8Array, from: number, length: number): number {
     const size = length - crcBytes;
-    if (size > maxBlockBytes) throw this.#damaged(`a block of ${size} bytes`);
+    if (size > maxBlockBytes) throw this.#damaged(`block is too large (${size} bytes)`);
     let at = from + this.#fill(input, from, headBytes + crcBytes);
     if (this.#have < headBytes + crcBytes) return at;
     this.#stored ??= this.#window.reserve(size);
@@ -108,7 +108,7 @@ export class S2Decoder {
   #verify(target: number, size: number, crcAt: number): void {
     const { kernels } = this.#window;
     if (maskCrc(kernels.crc32c(target, size)) !== kernels.view.getUint32(crcAt, true)) {
-      throw this.#damaged("the checksum of a block is wrong");
+      throw this.#damaged("block checksum mismatch");
     }
   }
 
@@ -132,21 +132,21 @@ export class S2Decoder {
   #decode(type: number, at: number, length: number): void {
     if (type === ChunkType.identifier) {
       const text = length === 6 ? String.fromCharCode(...this.#window.kernels.bytes.subarray(at, at + 6)) : "";
-      if (!streamIdentifiers.includes(text)) throw this.#damaged("an unknown stream identifier");
+      if (!streamIdentifiers.includes(text)) throw this.#damaged("unknown S2 stream identifier");
       this.#identified = true;
       return;
     }
     if (type !== ChunkType.compressed && type !== ChunkType.uncompressed) {
-      throw this.#damaged(`a chunk of the unknown type 0x${type.toString(16).padStart(2, "0")}`);
+      throw this.#damaged(`unknown chunk type 0x${type.toString(16).padStart(2, "0")}`);
     }
-    if (length < crcBytes) throw this.#damaged("a block that is too short");
+    if (length < crcBytes) throw this.#damaged("block is too short");
     const { kernels } = this.#window;
     const end = at + length;
     const [size, body] = this.#blockSize(at + crcBytes, end);
-    if (size > maxBlockBytes) throw this.#damaged(`a block of ${size} bytes`);
+    if (size > maxBlockBytes) throw this.#damaged(`block is too large (${size} bytes)`);
     const target = this.#window.reserve(size);
     if (kernels.s2DecodeBlock(body, end, target, target + size) !== 0) {
-      throw this.#damaged("a block that does not decompress");
+      throw this.#damaged("failed to decompress block");
     }
     this.#verify(target, size, at);
     this.#window.commit(size);
@@ -161,12 +161,12 @@ export class S2Decoder {
       size += (byte & 0x7f) * 2 ** (7 * index);
       if (byte < 0x80) return [size, at + index + 1];
     }
-    throw this.#damaged("a block without a size");
+    throw this.#damaged("block size is missing");
   }
 
   #damaged(what: string): RelightError {
     const offset = this.#encoded - this.#have;
-    return new RelightError("ARCHIVE_DAMAGED", `${what}, at offset ${offset} of the compressed data`, {
+    return new RelightError("ARCHIVE_DAMAGED", `${what} (at offset ${offset} of the compressed data)`, {
       context: { encodedOffset: offset },
     });
   }

@@ -35,7 +35,7 @@ export class S2Encoder {
   constructor(kernels: Kernels = Kernels.create(), options: S2EncoderOptions = {}) {
     const { blockSize = 1024 * 1024, compress = true } = options;
     if (!(Number.isInteger(blockSize) && blockSize >= 1 && blockSize <= maxBlockBytes)) {
-      throw new RangeError(`an S2 block has 1 to ${maxBlockBytes} bytes, not ${blockSize}`);
+      throw new RangeError(`S2 block size must be between 1 and ${maxBlockBytes} bytes, but found ${blockSize}`);
     }
     this.#kernels = kernels;
     this.#blockSize = blockSize;

@@ -42,7 +42,7 @@ export class ArchiveSalvage {
     this.#frames.end();
     this.#input.ended = true;
     this.#advance();
-    if (!this.#report) throw new RelightError("INTERNAL", "the salvage of an archive did not end");
+    if (!this.#report) throw new RelightError("INTERNAL", "archive salvage did not finish");
     return this.#report;
   }
 

@@ -86,7 +86,7 @@ export class FrameSalvage {
       return true;
     }
     if (follows && isData && length >= crcBytes) {
-      const what = "the checksum of a block of compressed data is wrong";
+      const what = "checksum mismatch in a compressed block";
       this.#input.damage({ what, encodedOffset });
       this.#commitSuspect(type, length, headBytes + length);
       return true;
@@ -102,13 +102,13 @@ export class FrameSalvage {
     const size = found === undefined ? undefined : this.#repair(found - headBytes);
     if (size !== undefined) {
       this.#input.damage({
-        what: "the type or length of a block of compressed data was wrong; Relight corrected it",
+        what: "repaired an invalid type or length in a compressed block",
         encodedOffset,
       });
       this.#commit(size, bytes);
       return true;
     }
-    this.#input.damage({ what: "compressed data that cannot be decoded", encodedOffset, bytes });
+    this.#input.damage({ what: "compressed data cannot be decoded", encodedOffset, bytes });
     // Only the identifier comes before the first block.
     if (this.#usual > 0 || bytes > identifierBytes) {
       this.#input.unaligned = true;
@@ -159,7 +159,7 @@ export class FrameSalvage {
   #cutOff(): boolean {
     if (!this.#ended || this.#pending.have === 0) return false;
     const [bytes, encodedOffset] = [this.#pending.have, this.#pending.offset];
-    this.#input.damage({ what: "the file is cut off in the middle of a block", encodedOffset, bytes });
+    this.#input.damage({ what: "the file is truncated in the middle of a block", encodedOffset, bytes });
     const type = this.#pending.byte(0);
     if (bytes > headBytes + crcBytes && type <= ChunkType.uncompressed) {
       this.#commitSuspect(type, bytes - headBytes, bytes);

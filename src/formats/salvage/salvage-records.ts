@@ -42,7 +42,7 @@ export function* salvageRecords(
     const wanted = Math.min(rest, maxHeldBytes);
     const have = yield* input.upTo(wanted);
     if (have === 0) {
-      sink.lost(0, place.size - rest, "the archive ends inside");
+      sink.lost(0, place.size - rest, "the archive is truncated");
       return;
     }
     const { start } = window;
@@ -64,10 +64,8 @@ export function* salvageRecords(
 }
 
 function why(stop: string): string {
-  if (stop === "bad-hash") return "a record has a wrong checksum";
-  return stop === "incomplete"
-    ? "a record is cut off by the block's end"
-    : "a record has an impossible length or sequence";
+  if (stop === "bad-hash") return "record checksum mismatch";
+  return stop === "incomplete" ? "truncated record" : "invalid record length or sequence number";
 }
 
 /** Returns the address of the next intact record after the one at `start`, or `end`. */

@@ -59,7 +59,7 @@ function* findHeader(input: SalvageInput): Parsing {
     }
   } while (!begins(window.slice(0, tarBlockBytes)));
   const bytes = window.consumedBytes - offset;
-  input.damage({ what: "the header of an entry cannot be read, so the entry is lost", offset, bytes });
+  input.damage({ what: "skipped an entry with an unreadable tar header", offset, bytes });
 }
 
 function begins(block: Uint8Array): boolean {

@@ -124,7 +124,7 @@ describe("salvage of v1 archives", () => {
     const { salvage, report } = salvageBytes(packS2(flipped(at, place("msgs/index.db").content + 9)), knowledge);
     assert.deepEqual([lost(salvage.lost), salvage.lostIsExact], [[[110, 110]], false]);
     assert.equal(report.index, "none");
-    assert.match(salvage.notes.join(), /deleted messages may be back/);
+    assert.match(salvage.notes.join(), /deleted messages may reappear/);
   });
 
   it("SV-08: messages that only its index has are lost, even if nothing is damaged", () => {
@@ -132,7 +132,7 @@ describe("salvage of v1 archives", () => {
     assert.deepEqual([lost(salvage.lost), salvage.lostIsExact], [[[101, 200]], true]);
     assert.deepEqual(
       salvage.damages.map(({ entry, what }) => [entry, what]),
-      [["msgs/index.db", "it lists messages that are in no block: the server skipped them while it copied"]],
+      [["msgs/index.db", "the server skipped some indexed messages during the snapshot"]],
     );
   });
 

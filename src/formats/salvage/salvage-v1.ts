@@ -57,7 +57,7 @@ class V1Salvage {
       if (file === "end") break;
       if (file === "cut") {
         this.#lost.damage();
-        this.#input.damage({ what: "the archive is cut off here", offset: this.#input.window.consumedBytes });
+        this.#input.damage({ what: "the archive is truncated", offset: this.#input.window.consumedBytes });
         break;
       }
       const begin = this.#input.window.consumedBytes;
@@ -74,7 +74,7 @@ class V1Salvage {
       const bytes = yield* this.#whole(file, 4096);
       const text = new TextDecoder().decode(bytes).trim();
       return this.#input.damage({
-        what: `the server gave up in the middle of the snapshot: ${text}`,
+        what: `the server aborted the snapshot: ${text}`,
         entry: file.name,
       });
     }
@@ -101,7 +101,7 @@ class V1Salvage {
         lost: (bytes, at, what) => {
           this.#lost.damage();
           const offset = this.#input.window.consumedBytes;
-          this.#input.damage({ what: `${what}, at ${at} of the block`, entry: file.name, offset, bytes });
+          this.#input.damage({ what: `${what} at block offset ${at}`, entry: file.name, offset, bytes });
         },
       },
     );
@@ -131,10 +131,11 @@ class V1Salvage {
     const { offset, bytes } = yield* this.#content(file);
     try {
       // This file has no checksum of its own.
-      if (!bytes || this.#input.isSuspect(offset, file.size)) throw new MalformedBytes("it may be wrong");
+      if (!bytes || this.#input.isSuspect(offset, file.size)) throw new MalformedBytes("possibly corrupt");
       const { live, lastSequence } = decodeBlockIndex(bytes);
       const known = this.#byBlockIndexes ?? new SequenceRanges();
-      if (known.runs > 0 && live.runs > 0 && live.first <= known.last) throw new MalformedBytes("it overlaps others");
+      if (known.runs > 0 && live.runs > 0 && live.first <= known.last)
+        throw new MalformedBytes("overlaps other block indexes");
       for (const [first, last] of live) known.appendRun(first, last);
       this.#byBlockIndexes = known;
       this.#indexedUpTo = Math.max(this.#indexedUpTo, lastSequence);
@@ -148,8 +149,8 @@ class V1Salvage {
   *#indexDb(file: SalvagedFile): Parsing {
     const offset = this.#input.window.consumedBytes;
     if (this.#index || file.size > maxHeldBytes)
-      return this.#badIndex(file, offset, "it is too large, or the archive holds it twice");
-    if ((yield* this.#input.upTo(file.size)) < file.size) return this.#badIndex(file, offset, "it is cut off");
+      return this.#badIndex(file, offset, "entry is too large or duplicated");
+    if ((yield* this.#input.upTo(file.size)) < file.size) return this.#badIndex(file, offset, "entry is truncated");
     const bytes = this.#input.window.slice(0, file.size).slice();
     try {
       const key = streamKey(this.#descriptions.stream);
@@ -159,13 +160,13 @@ class V1Salvage {
       this.#repaired.file(file.name, bytes);
     } catch (error) {
       if (!isRelightError(error, "ARCHIVE_DAMAGED")) throw error;
-      this.#badIndex(file, offset, "its checksum or its content is wrong");
+      this.#badIndex(file, offset, "checksum mismatch or invalid content");
     }
   }
 
   #badIndex(file: SalvagedFile, offset: number, why: string): void {
     this.#indexIsBad = true;
-    this.#input.damage({ what: `the index cannot be used: ${why}`, entry: file.name, offset });
+    this.#input.damage({ what: `cannot use the index: ${why}`, entry: file.name, offset });
   }
 
   *#whole(file: SalvagedFile, limit: number): Parsing<Uint8Array> {
@@ -185,7 +186,7 @@ class V1Salvage {
     const seen = Math.max(this.#lost.last, this.#indexedUpTo, this.#lost.tombstones.build().last);
     if (!this.#lost.isOpen && (known.lastSequence ?? 0) > seen) {
       this.#lost.damage();
-      const what = `it ends at sequence ${seen}, but the stream was at ${known.lastSequence} when its snapshot began`;
+      const what = `the archive ends at sequence ${seen}, but the stream was at ${known.lastSequence} when the snapshot started`;
       this.#input.damage({ what });
     }
     const expected = this.#indexIsBad ? undefined : (this.#liveByIndex() ?? this.#byBlockIndexes);
@@ -197,7 +198,7 @@ class V1Salvage {
       last: known.lastSequence,
     });
     if (lost.count > 0 && this.#input.damages.length === 0) {
-      const what = "it lists messages that are in no block: the server skipped them while it copied";
+      const what = "the server skipped some indexed messages during the snapshot";
       this.#input.damage({ what, entry: this.#index ? "msgs/index.db" : "msgs" });
     }
     const last = Math.max(this.#indexedUpTo, known.lastSequence ?? 0);
@@ -205,13 +206,13 @@ class V1Salvage {
     for (const note of this.#descriptions.endConsumers(this.#repaired)) this.#notes.push(note);
     this.#repaired.endTar();
     if (this.#indexIsBad) {
-      this.#notes.push("without the index, only tombstones show what was deleted: some deleted messages may be back");
+      this.#notes.push("the index is unusable, so some deleted messages may reappear");
     }
     if (this.#unsure) {
       const [first, last] = this.#unsure;
       this.#notes.push(
-        `messages from ${first} to ${last} are in compressed data with a wrong checksum. Their own checksums are right, but do not cover ` +
-          "where the subject ends and the payload begins",
+        `messages ${first} to ${last} were recovered from a compressed block with a checksum mismatch. The message checksums are valid, but do not cover ` +
+          "the boundary between subject and payload",
       );
     }
     const openEnd = this.#lost.isOpen && last <= this.#lost.last;
@@ -229,7 +230,10 @@ class V1Salvage {
     const { kernels } = this.#input.window;
     const block = this.#lastBlock + 1;
     if (block > 9_999_999_999)
-      throw new RelightError("ARCHIVE_DAMAGED", `no block can follow block ${this.#lastBlock}`);
+      throw new RelightError(
+        "ARCHIVE_DAMAGED",
+        `cannot add a block after block ${this.#lastBlock}: block number is out of range`,
+      );
     const at = kernels.allocate(64);
     this.#descriptions.useBlockKey(block);
     kernels.buildSkipped(at, last, this.#lost.lastTime);

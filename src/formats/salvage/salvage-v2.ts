@@ -1,3 +1,4 @@
+import { countText } from "../../text/text.ts";
 import { MalformedBytes } from "../byte-reader.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { describeState, encodeNatsarcHead } from "../natsarc/encode-natsarc.ts";
@@ -52,7 +53,7 @@ class V2Salvage {
       if (span === "cut") {
         // Damage up to the end was already reported.
         const isNews = !this.#lost.isOpen || window.length > 0;
-        if (isNews) this.#input.damage({ what: "the archive is cut off here", offset, bytes: window.length });
+        if (isNews) this.#input.damage({ what: "the archive is truncated", offset, bytes: window.length });
         this.#lost.damage();
         break;
       }
@@ -101,7 +102,7 @@ class V2Salvage {
     if (end !== undefined) window.consume(end);
     else yield* this.#search();
     const bytes = window.consumedBytes - offset;
-    this.#input.damage({ what: `what follows sequence ${this.#lost.last} cannot be read`, offset, bytes });
+    this.#input.damage({ what: `unreadable data after sequence ${this.#lost.last}`, offset, bytes });
   }
 
   /** Returns the distance to the next reliable entries, if the lengths of the ones before lead there. */
@@ -188,7 +189,7 @@ class V2Salvage {
     const last = state?.last_seq ?? this.#knowledge.lastSequence;
     const lost = this.#lost.lost({ first, last });
     const consumers = (state?.consumer_count ?? this.#consumers.length) - this.#consumers.length;
-    const notes = consumers > 0 ? [`${consumers} consumers are left out: their descriptions cannot be read`] : [];
+    const notes = consumers > 0 ? [`skipped ${countText(consumers, "consumer")} with unreadable metadata`] : [];
     return {
       format: "v2",
       damages: this.#input.damages,

@@ -38,7 +38,7 @@ export class SalvagedDescriptions {
 
   /** The stream's name, known after {@link begin}. */
   get stream(): string {
-    if (this.#stream === undefined) throw new RelightError("INTERNAL", "the stream's name was asked for too early");
+    if (this.#stream === undefined) throw new RelightError("INTERNAL", "the stream name is not available yet");
     return this.#stream;
   }
 
@@ -62,13 +62,13 @@ export class SalvagedDescriptions {
     const own = this.#ownMeta();
     const { config, created = "1970-01-01T00:00:00Z" } = this.#knowledge;
     if (!own && !config) {
-      throw new RelightError("ARCHIVE_DAMAGED", "meta.inf cannot be read, and nothing else tells the stream's name", {
+      throw new RelightError("ARCHIVE_DAMAGED", "cannot determine the stream name: meta.inf is unreadable", {
         context: { entry: "meta.inf", offset: 0 },
       });
     }
     if (!own)
       this.#input.damage({
-        what: "it cannot be read; the configuration beside the archive stands in",
+        what: "entry is unreadable; using the stream configuration from the backup directory instead",
         entry: "meta.inf",
       });
     const meta = own?.bytes ?? encoder.encode(serverJson({ Created: created, ...config }));
@@ -111,15 +111,15 @@ export class SalvagedDescriptions {
   *endConsumers(repaired: RepairedArchive): Generator<string> {
     for (const [name, { meta, sum, state, stateIsBad }] of this.#consumers) {
       if (!meta || !isConsumer(meta) || this.#hash(consumerKey(this.stream, name), meta) !== sum) {
-        this.#input.damage({ what: "the consumer's description cannot be read", entry: `obs/${name}` });
-        yield `consumer "${name}" is left out: its description cannot be read`;
+        this.#input.damage({ what: "consumer metadata is unreadable", entry: `obs/${name}` });
+        yield `skipped consumer "${name}": unreadable metadata`;
         continue;
       }
       repaired.file(`obs/${name}/meta.inf`, meta);
       repaired.file(`obs/${name}/meta.sum`, encoder.encode(sum));
       if (state) repaired.file(`obs/${name}/o.dat`, state);
       else if (stateIsBad)
-        yield `consumer "${name}" has no position that can be read, and would begin by its deliver policy`;
+        yield `consumer "${name}" has an unreadable state and would restart according to its deliver policy`;
     }
   }
 

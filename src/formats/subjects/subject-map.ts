@@ -19,7 +19,7 @@ export class SubjectMap {
   /** Throws RangeError for an invalid rule. */
   constructor(rules: readonly SubjectRule[]) {
     this.#rules = rules.map(({ from, to }) => {
-      if (!SubjectPattern.isValid(from)) throw new RangeError(`"${from}" is not a pattern of subjects`);
+      if (!SubjectPattern.isValid(from)) throw new RangeError(`"${from}" is not a valid subject pattern`);
       return { from: new SubjectPattern(from), to: targetTokens(from, to) };
     });
   }
@@ -118,10 +118,10 @@ function targetTokens(from: string, to: string): readonly string[] {
     if (isPlace(token)) {
       const place = placeIndex(token);
       if (place < 0 || place >= wildcards)
-        throw new RangeError(`"${shown}" in "${to}" stands for a wildcard that "${from}" does not have`);
+        throw new RangeError(`"${shown}" in "${to}" refers to a wildcard that does not exist in "${from}"`);
     } else if (token === "" || token === "*" || /[ \t\r\n\f]|\{\{|\}\}/.test(token)) {
       throw new RangeError(
-        `"${shown}" in "${to}" is not a token of a subject; write $1 for the first wildcard of "${from}"`,
+        `"${shown}" in "${to}" is not a valid subject token; use $1 for the first wildcard in "${from}"`,
       );
     }
   }

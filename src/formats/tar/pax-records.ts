@@ -33,7 +33,7 @@ export function decodePaxRecords(bytes: Uint8Array): PaxRecords {
       records.mtime = value;
     } else if (!knownKeys.has(key) && !/^[A-Z]+\./.test(key)) {
       // Any other key is a changed byte, or has a meaning that must not be guessed.
-      throw new MalformedBytes(`an extended tar header with the unknown key ${JSON.stringify(key.slice(0, 40))}`);
+      throw new MalformedBytes(`unknown key ${JSON.stringify(key.slice(0, 40))} in extended tar header`);
     }
     at = end;
   }
@@ -73,5 +73,5 @@ function keyAndValue(record: Uint8Array): [key: string, value: string] {
 }
 
 function malformed(): MalformedBytes {
-  return new MalformedBytes("an extended tar header is malformed");
+  return new MalformedBytes("malformed extended tar header");
 }

@@ -18,8 +18,8 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Decodes a header block. Throws MalformedBytes for a missing ustar magic, a wrong checksum or an invalid number. */
 export function decodeTarHeader(block: Uint8Array): TarHeader {
-  if (ascii(block, 257, 262) !== "ustar") throw new MalformedBytes("it is not a tar header");
-  if (octal(block, 148, 8) !== headerSum(block)) throw new MalformedBytes("the checksum of a tar header is wrong");
+  if (ascii(block, 257, 262) !== "ustar") throw new MalformedBytes("invalid tar header");
+  if (octal(block, 148, 8) !== headerSum(block)) throw new MalformedBytes("tar header checksum mismatch");
   const name = text(block, 0, 100);
   // GNU's variant of the magic has no prefix.
   const prefix = block[262] === 0 ? text(block, 345, 155) : "";
@@ -56,7 +56,7 @@ function text(block: Uint8Array, at: number, length: number): string {
   try {
     return utf8.decode(end < 0 ? field : field.subarray(0, end));
   } catch {
-    throw new MalformedBytes("a name in a tar header is not UTF-8");
+    throw new MalformedBytes("file name in tar header is not valid UTF-8");
   }
 }
 
@@ -64,7 +64,7 @@ function text(block: Uint8Array, at: number, length: number): string {
 function octal(block: Uint8Array, at: number, length: number): number {
   if (((block[at] as number) & 0x80) !== 0) return base256(block, at, length);
   const match = /^ *([0-7]*)[ \0]*$/.exec(ascii(block, at, at + length));
-  if (!match) throw new MalformedBytes("a number in a tar header is not octal");
+  if (!match) throw new MalformedBytes("invalid octal number in tar header");
   return match[1] === "" ? 0 : Number.parseInt(match[1] as string, 8);
 }
 
@@ -72,7 +72,7 @@ function base256(block: Uint8Array, at: number, length: number): number {
   let value = (block[at] as number) & 0x7f;
   for (let index = 1; index < length; index++) {
     value = value * 256 + (block[at + index] as number);
-    if (value > Number.MAX_SAFE_INTEGER) throw new MalformedBytes("a number in a tar header is too large");
+    if (value > Number.MAX_SAFE_INTEGER) throw new MalformedBytes("number in tar header is too large");
   }
   return value;
 }

@@ -137,11 +137,11 @@ describe("damage in a tar", () => {
   it("V1-04 in the padding is caught", () => {
     const copy = one.slice();
     copy[copy.length - 1] = 1;
-    refuses(join([copy, tarEnd()]), /meta\.inf: the padding is not all zeros, at offset 519/);
+    refuses(join([copy, tarEnd()]), /meta\.inf: invalid tar padding \(at offset 519/);
   });
 
   it("V1-01 is a single zero block, or one with something behind it", () => {
-    refuses(join([one, new Uint8Array(512), one]), /not two zero blocks/);
+    refuses(join([one, new Uint8Array(512), one]), /invalid tar end-of-archive marker/);
     assert.throws(() => feedParser(join([one, new Uint8Array(512)]), readAll), /bytes ended/);
   });
 
@@ -161,13 +161,13 @@ describe("damage in a tar", () => {
     refuses(extended(encodePaxRecord("pbth", "other")), /unknown key "pbth"/);
     refuses(
       join([extended(encodePaxRecord("path", "a")).subarray(0, 1024), tarEnd()]),
-      /ends after an extended header/,
+      /end of tar archive after an extended header/,
     );
   });
 
   it("V1-03 is an extended header of more than a mebibyte, which is never read", () => {
     const header = changed(tarFileHeader({ name: "x", size: 2 ** 21 }), 156, bytesOf("x"));
-    refuses(header, /an extended tar header of 2097152 bytes/);
+    refuses(header, /extended tar header is too large \(2097152 bytes/);
   });
 
   it("V1-04 shows where the two times of a header differ", () => {
@@ -176,6 +176,6 @@ describe("damage in a tar", () => {
     const tar = (seconds: number): Uint8Array =>
       join([header, mtime, new Uint8Array(512 - mtime.length), tarFile("a", bytesOf("b"), seconds), tarEnd()]);
     assert.equal(files(tar(1_700_000_001)).length, 1);
-    refuses(tar(1_700_000_002), /the two times/);
+    refuses(tar(1_700_000_002), /inconsistent timestamps/);
   });
 });

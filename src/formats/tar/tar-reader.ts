@@ -31,17 +31,17 @@ export function* nextTarEntry(window: Window): Parsing<TarEntry | undefined> {
     const at = window.consumedBytes;
     yield* need(window, tarBlockBytes);
     if (window.slice(0, tarBlockBytes).every((byte) => byte === 0)) {
-      if (isExtended) throw damaged("the tar ends after an extended header", { offset: at });
+      if (isExtended) throw damaged("unexpected end of tar archive after an extended header", { offset: at });
       yield* need(window, 2 * tarBlockBytes);
       if (!(yield* skipZeros(window, 2 * tarBlockBytes)))
-        throw damaged("the end of the tar is not two zero blocks", { offset: at });
+        throw damaged("invalid tar end-of-archive marker", { offset: at });
       return undefined;
     }
     const header = place(at, () => decodeTarHeader(window.slice(0, tarBlockBytes)));
     window.consume(tarBlockBytes);
     if (header.type !== "x" && header.type !== "g") return file(header, pax, offset, at);
     if (header.size > maxPaxBytes)
-      throw damaged(`an extended tar header of ${header.size} bytes is too large`, { offset: at });
+      throw damaged(`extended tar header is too large (${header.size} bytes)`, { offset: at });
     yield* need(window, header.size);
     const records = place(at, () => decodePaxRecords(window.slice(0, header.size)));
     window.consume(header.size);
@@ -53,8 +53,7 @@ export function* nextTarEntry(window: Window): Parsing<TarEntry | undefined> {
 /** Consumes the padding after a content. Throws ARCHIVE_DAMAGED if it is not all zeros. */
 export function* endTarEntry(window: Window, entry: Pick<TarEntry, "name" | "padding">): Parsing {
   const offset = window.consumedBytes;
-  if (!(yield* skipZeros(window, entry.padding)))
-    throw damaged("the padding is not all zeros", { entry: entry.name, offset });
+  if (!(yield* skipZeros(window, entry.padding))) throw damaged("invalid tar padding", { entry: entry.name, offset });
 }
 
 function file(header: TarHeader, pax: PaxRecords, offset: number, at: number): TarEntry {
@@ -63,7 +62,7 @@ function file(header: TarHeader, pax: PaxRecords, offset: number, at: number): T
   // Both times are written from one value, so a difference is a changed byte. The header has 0 if a time is too large
   // for it.
   if (pax.mtime !== undefined && header.mtime > 0 && Number(pax.mtime.split(".", 1)[0]) !== header.mtime) {
-    throw damaged("the two times of a tar header differ", { entry: name, offset: at });
+    throw damaged("inconsistent timestamps in tar header", { entry: name, offset: at });
   }
   return { name, size, type: header.type, padding: tarPadding(size), offset };
 }

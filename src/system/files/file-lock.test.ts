@@ -38,7 +38,10 @@ await FileLock.take(${JSON.stringify(path)}, { waitMs: 0, what: "it" }); console
       });
       await once(holder.stdout, "data");
       await assert.rejects(FileLock.take(path, { waitMs: 50, what: "the ledger" }), (error: Error) => {
-        return isRelightError(error, "LOCKED") && error.message.includes(`process ${holder.pid}) is using the ledger`);
+        return (
+          isRelightError(error, "LOCKED") &&
+          error.message.includes(`the ledger is locked by another Relight process (PID ${holder.pid})`)
+        );
       });
       holder.kill("SIGKILL");
       await once(holder, "exit");

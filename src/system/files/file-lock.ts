@@ -49,9 +49,9 @@ export class FileLock implements AsyncDisposable {
         (pid) => pid === undefined,
       );
       if (holder === undefined) return new FileLock(path, life);
-      throw new RelightError("LOCKED", `another run of Relight (process ${holder}) is using ${what}`, {
+      throw new RelightError("LOCKED", `${what} is locked by another Relight process (PID ${holder})`, {
         context: { path },
-        hint: `Wait until it ends, or stop it. If Relight is not running on any machine, remove ${path}.`,
+        hint: `Wait for the other process to finish, or stop it. If Relight is not running on any host, remove ${path}.`,
       });
     } catch (error) {
       await life?.[Symbol.asyncDispose]();

@@ -6,7 +6,7 @@ export function fileSystemError(what: string, error: unknown): RelightError {
   const full = (error as NodeJS.ErrnoException)?.code === "ENOSPC";
   return new RelightError("FILE_SYSTEM", `${what}: ${reason}`, {
     cause: error,
-    hint: full ? "The disk is full. Free some space or choose another directory." : undefined,
+    hint: full ? "Free up disk space or choose another directory." : undefined,
   });
 }
 

@@ -98,7 +98,7 @@ function stage(path: string, { files }: SmallDirectory): void {
   for (const { name, content } of files) {
     const file = join(path, name);
     writeFileSync(file, content, { flag: "wx", mode: 0o600 });
-    if (!readFileSync(file).equals(content)) throw new Error(`${file} does not read back as it was written`);
+    if (!readFileSync(file).equals(content)) throw new Error(`read-back verification failed for ${file}`);
   }
 }
 

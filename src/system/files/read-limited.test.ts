@@ -16,6 +16,6 @@ for (const read of [readLimited, readLimitedSync]) {
     writeFileSync(path, content);
     assert.ok(content.equals(await load()));
     truncateSync(path, content.length + 1);
-    await assert.rejects(load, { code: "CONTEXT_INVALID", message: /larger than 1 MiB, the limit for a context/ });
+    await assert.rejects(load, { code: "CONTEXT_INVALID", message: /exceeds the 1 MiB size limit for a context/ });
   });
 }

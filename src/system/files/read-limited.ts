@@ -14,6 +14,16 @@ const largest = {
   "a plan": 64,
 } as const;
 
+/** What messages call each kind of file. */
+const labels: Readonly<Record<keyof typeof largest, string>> = {
+  "a configuration": "a configuration file",
+  "a context": "a context file",
+  "a file of users": "a users file",
+  "a password, key or certificate": "a password, key or certificate file",
+  "a stream's configuration": "a stream configuration file",
+  "a plan": "a plan file",
+};
+
 export interface LimitedFile {
   readonly kind: keyof typeof largest;
   /** Of the error for a file that is too large. */
@@ -26,14 +36,14 @@ const limitOf = ({ kind }: LimitedFile): number => largest[kind] * 1024 * 1024;
 
 /** Reads a file, or refuses it at its limit. It counts what it reads, because a pipe has no size. */
 export async function readLimited(path: string, file: LimitedFile): Promise<Buffer> {
-  requirePath(path, file.code, file.kind);
+  requirePath(path, file.code, labels[file.kind]);
   const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
   return withinLimit(await buffer(createReadStream(path, { end: limitOf(file) })).catch(onError), path, file);
 }
 
 /** The same, for callers that cannot wait. */
 export function readLimitedSync(path: string, file: LimitedFile): Buffer {
-  requirePath(path, file.code, file.kind);
+  requirePath(path, file.code, labels[file.kind]);
   const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
   const bytes = Buffer.allocUnsafe(limitOf(file) + 1);
   let [length, handle]: [number, number | undefined] = [0, undefined];
@@ -59,8 +69,8 @@ export async function readSecretText(path: string): Promise<string> {
 function withinLimit(bytes: Buffer, path: string, file: LimitedFile): Buffer {
   if (bytes.length <= limitOf(file)) return bytes;
   const { kind, code } = file;
-  throw new RelightError(code, `${path} is larger than ${largest[kind]} MiB, the limit for ${kind}`, {
+  throw new RelightError(code, `${path} exceeds the ${largest[kind]} MiB size limit for ${labels[kind]}`, {
     context: { path },
-    hint: "Check that this is the right file.",
+    hint: "Check that the path points to the correct file.",
   });
 }

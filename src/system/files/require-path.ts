@@ -7,7 +7,7 @@ export const isContent = (path: string): boolean => holdsSecret(path) || /^\s*\{
 /** Throws without showing the content, if that was given for a path. `what`: "the nkey file (--nkey)". */
 export function requirePath(path: string, code: ErrorCode, what: string): void {
   if (!isContent(path)) return;
-  throw new RelightError(code, `a path was expected for ${what}, but this is the content of a file`, {
-    hint: "Write it to a file that only you can read, and give the path of that file.",
+  throw new RelightError(code, `expected a path for ${what}, but found file contents`, {
+    hint: "Save the contents to a file that only you can read, and specify the path to that file.",
   });
 }

@@ -42,7 +42,7 @@ export class StagedDirectory implements AsyncDisposable {
       await removeDeadLeftovers(dirname(full), basename(full));
       await makeDirectory(path);
     } catch (error) {
-      throw fileSystemError(`cannot create a directory beside ${target}`, error);
+      throw fileSystemError(`cannot create a temporary directory next to ${target}`, error);
     }
     return new StagedDirectory(full, path, options.replace ?? false);
   }
@@ -74,7 +74,7 @@ export class StagedDirectory implements AsyncDisposable {
         await rename(aside, removing);
         await rm(removing, { recursive: true, force: true });
       } else {
-        throw new RelightError("BACKUP_EXISTS", `${this.target} appeared while the backup ran`);
+        throw new RelightError("BACKUP_EXISTS", `${this.target} was created by another process during the backup`);
       }
       await syncDirectory(dirname(this.target));
       this.#committed = true;
@@ -99,7 +99,7 @@ export async function refuseExisting(target: string, { replace, isReplaceable }:
     throw new RelightError("BACKUP_EXISTS", `${target} already exists and is not empty`, { context: { path: full } });
   }
   if (isReplaceable(existing)) return;
-  throw new RelightError("BACKUP_EXISTS", `${target} does not hold a backup, so it is not replaced`, {
+  throw new RelightError("BACKUP_EXISTS", `refusing to overwrite ${target}: the directory does not contain a backup`, {
     context: { path: full },
     hint: "Choose another directory.",
   });
@@ -109,7 +109,7 @@ export async function refuseExisting(target: string, { replace, isReplaceable }:
 async function bringBackReplaced(target: string): Promise<void> {
   const replaced = await findReplaced(target);
   if (replaced === undefined) return;
-  await rename(replaced, target).catch(fileSystemFailure(`cannot bring back ${replaced} as ${target}`));
+  await rename(replaced, target).catch(fileSystemFailure(`cannot move ${replaced} back to ${target}`));
 }
 
 /**

@@ -50,7 +50,7 @@ export class WorkerPool<Order, Answer> {
         resolve(answer);
       });
       worker.on("error", (error) => resolve(taskError(error)));
-      worker.on("exit", (code) => resolve(taskError(new Error(`the worker ended with ${code}`))));
+      worker.on("exit", (code) => resolve(taskError(new Error(`the worker thread exited with code ${code}`))));
       worker.postMessage(order);
     });
   }
