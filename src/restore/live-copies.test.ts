@@ -118,7 +118,7 @@ describe("a restore into a running system", () => {
         if (kind === "sending") throw new RelightError("RESTORE_FAILED", "stopped by the test");
       },
     });
-    assert.match(result && "error" in result ? result.error.message : "", /the original stream was put back$/);
+    assert.match(result && "error" in result ? result.error.message : "", /rolled back to its original state$/);
     assert.deepEqual(await site.payloads("BACK"), [...old, ...lost]);
   });
 

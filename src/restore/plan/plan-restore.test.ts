@@ -200,7 +200,7 @@ describe("the plan of a restore", () => {
     assert.deepEqual(refused({ config: old, source: { expired: 100 } }), ["max-age"]);
     const some = plan({ config: old, source: { expired: 40 } });
     assert.equal(some.action, "create");
-    assert.match(some.warnings.join(), /remove 40 of 100 messages/);
+    assert.match(some.warnings.join(), /delete 40 of 100 messages/);
     assert.equal(some.expected.atLeast, 60);
     const lifted = plan({ config: old, source: { expired: 0 }, options: { liftMaxAge: true } });
     assert.equal(lifted.config.max_age, 0);

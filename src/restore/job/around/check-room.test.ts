@@ -39,7 +39,7 @@ describe("the account's room after an undo", () => {
     assert.equal(checkAccount(using(0), using(1_950), info).faults?.length, 1);
     assert.deepEqual(checkAccount(using(0), using(1_900), info), {});
     assert.deepEqual(checkAccount(using(1_950), using(1_950), info), {});
-    assert.match(checkAccount(using(0), undefined, info).notes?.join() ?? "", /unknown/);
+    assert.match(checkAccount(using(0), undefined, info).notes?.join() ?? "", /cannot check/);
   });
 });
 
