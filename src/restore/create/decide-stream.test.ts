@@ -134,7 +134,7 @@ describe("a stream of a run without a journal", () => {
 
   it("says how to remove a half-made stream that it refuses", async () => {
     const { refusal } = await decide({ stream: used(halfMade), verdict: "partial" });
-    assert.match(refusal?.text ?? "", /half-made.*nats stream rm S /);
+    assert.match(refusal?.text ?? "", /is incomplete.*nats stream rm S /);
   });
 
   it("replaces a temporary stream that has its name", async () => {

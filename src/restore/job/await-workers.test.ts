@@ -47,7 +47,8 @@ it("MG-56: a job waits once for workers, when its streams are free, and those th
     tool: "test",
     parallel: 1,
     clock: { ...systemClock, monotonic: () => systemClock.monotonic() + skippedMs },
-    onEvent: (event) => void (event.kind === "notice" && /stream is open/.test(event.text) && waits.push(event.stream)),
+    onEvent: (event) =>
+      void (event.kind === "notice" && /stream is online/.test(event.text) && waits.push(event.stream)),
     onResult: ({ stream }) => void told.push(stream),
   });
   await eventually(() => assert.deepEqual([waits.toSorted(), told], [["GONE", "LATE"], ["UNUSED"]]));
@@ -62,7 +63,7 @@ it("MG-56: a job waits once for workers, when its streams are free, and those th
     results.map((one) => [one.stream, one.status === "restored" ? one.done.outcome : undefined]),
   );
   assert.deepEqual(outcomes.get("LATE")?.faults, []);
-  assert.ok(outcomes.get("LATE")?.notes.includes('a worker is back at consumer "work"'));
-  assert.match(String(outcomes.get("GONE")?.faults?.[0]?.text), /no worker has returned to consumer "work"/);
+  assert.ok(outcomes.get("LATE")?.notes.includes('a client resumed reading from consumer "work"'));
+  assert.match(String(outcomes.get("GONE")?.faults?.[0]?.text), /no client resumed reading from consumer "work"/);
   assert.deepEqual([told.at(-1), exitCodeOfRestore(results)], ["GONE", 3]);
 });

@@ -29,6 +29,6 @@ describe("the limits of an account", () => {
     const body = { code: 400, err_code: 10120, description: "no JetStream default or applicable tiered limit present" };
     const { message, hint } = apiError("STREAM.UPDATE.ORDERS", body);
     assert.match(message, /tiered limit present \(10120\)/);
-    assert.match(hint, /Add a tier for this number/);
+    assert.match(hint, /Add a tier/);
   });
 });

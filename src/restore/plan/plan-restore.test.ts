@@ -255,7 +255,7 @@ describe("the plan of a restore", () => {
     const both = { durable_name: "both", filter_subjects: ["a", "b"], metadata: { "_nats.level": "1" } };
     const consumers = [{ name: "both", config: both }];
     const warnings = plan({ facts: { consumers }, version: "2.9.25" }).warnings.join();
-    assert.match(warnings, /"both": filter_subjects is left out.* every subject/);
+    assert.match(warnings, /"both": filter_subjects .* all subjects/);
     assert.deepEqual(plan({ facts: { consumers }, version: "2.10.26" }).warnings, []);
     const sources = { config: { sources: [{ name: "A" }] }, target: { clustered: true } };
     assert.match(plan({ ...sources, version: "2.15.1" }).warnings.join(), /re-copies all messages/);

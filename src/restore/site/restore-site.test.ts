@@ -33,7 +33,10 @@ it("brings a wiped site back with one command, and changes nothing when that is 
     stdout,
     /Restored 3 accounts and 3 streams with 15 messages.*no difference.*No further action is required/s,
   );
-  assert.match(stdout, /\nBack:\n.*SHOP\/ORDERS: 5 messages.*\nOnly in a backup: nothing.\nIn no backup:\n/s);
+  assert.match(
+    stdout,
+    /\nRestored:\n.*SHOP\/ORDERS: 5 messages.*\nNot restored \(still in a backup\): none\nUnrecoverable:\n/s,
+  );
   assert.deepEqual(compareSites(before, await readSite(site)), []);
 
   await publishTo(site, "SHOP/ORDERS", 2);
@@ -46,7 +49,7 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   assert.match(purged.stdout, /ORDERS: the stream is missing backed-up messages before sequence 8/);
   assert.match(
     purged.stdout,
-    /Only in a backup:\n {2}SHOP\/ORDERS: .*\n +relight restore \S+ SHOP\/ORDERS --if-exists merge/,
+    /Not restored \(still in a backup\):\n {2}SHOP\/ORDERS: .*\n +relight restore \S+ SHOP\/ORDERS --if-exists merge/,
   );
   assert.match(purged.stderr, /\$SYS\.REQ\.SERVER\.PING: 1 answer$/m);
 });

@@ -71,7 +71,7 @@ describe("the restore of a site", () => {
       .map(({ about, text }) => `${about}: ${text}`)
       .sort()
       .join("\n");
-    assert.match(told, /^EXPIRED: the account JWT expired at .*\nKEYLESS\/ORDERS: no key below/);
+    assert.match(told, /^EXPIRED: the account JWT expired at .*\nKEYLESS\/ORDERS: no signing key/);
     await site.updateAccount("EXPIRED", { expires: undefined, issued: inSeconds(1) });
     // Each server enables JetStream for a pushed account in its own time.
     const { jwts } = await eventually(() => readSite(site));

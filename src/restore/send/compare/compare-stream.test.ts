@@ -99,7 +99,7 @@ describe("the comparison of a restored stream", () => {
       "removed-messages": "note",
       "consumer-added": "ignore",
     });
-    assert.deepEqual(differences, ['consumer "c" does not answer']);
+    assert.deepEqual(differences, ['consumer "c" did not respond']);
     assert.match(notes.join("\n"), /^1 of 2 messages were removed by .*$/);
     assert.equal(judgeDeviations(deviations).differences.length, 3);
   });

@@ -222,7 +222,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       const { notes } = result.done.outcome;
       assert.ok(
         notes.includes(
-          "1 message restored without the header Nats-Expected-Last-Subject-Sequence, because the server would act on it again",
+          "1 message restored without the header Nats-Expected-Last-Subject-Sequence, because the server would process the header again",
         ),
         notes.join("\n"),
       );
@@ -253,7 +253,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       });
       const failed = await restore("PLACE", { ifExists: "replace" });
       assert.ok(failed.status === "failed", JSON.stringify(failed));
-      assert.match(failed.error.message, /does not match.*was put back$/);
+      assert.match(failed.error.message, /does not match.*rolled back to its original state$/);
       const now = await readStream(story.nc, "PLACE");
       assert.equal(now.messages.length, 50);
       assert.equal(now.consumers.length, 2);
