@@ -56,7 +56,7 @@ describe("the situation in one line", () => {
   it("names the steps when backups have everything", () => {
     assert.equal(
       lineOf({ ...lost, backups: [backup("ONE")] }, true),
-      "n3 is down: 1 stream is missing, 1 is under-replicated. Relight will remove n3 and restore 1 stream from backups. The backups contain all known messages.",
+      "n3 is down: 1 stream is missing, 1 is under-replicated. Relight will remove n3 and restore 1 stream from backup. The backups contain all known messages.",
     );
   });
 
@@ -75,7 +75,7 @@ describe("the situation in one line", () => {
     const words = { gone: ["n3", "n4"], released: ["APP/ONE"] };
     assert.match(
       lineOf({ ...lost, servers, words, streams: [unanswered("ONE")] }) ?? "",
-      /give the meta group a leader\. No running server has a replica of APP\/ONE\.$/,
+      /force a meta leader election\. No running server has a replica of APP\/ONE\.$/,
     );
   });
 

@@ -53,8 +53,8 @@ describe("loss records", () => {
     const gone = streams.map((entry) => ({ ...entry, account: "SHOP", vanishedAt: finished }));
     await run.commit({ tool: "test", server: "", unexpected: [], streams: [...streams, ...gone] });
     const { stdout } = await runRelight(server.directory, ["undo", "-r", store.address, "-s", server.server.url]);
-    assert.match(stdout, /Open losses in other accounts: SHOP\/A/);
-    assert.doesNotMatch(stdout, /No stream has lost/);
+    assert.match(stdout, /data loss in other accounts: SHOP\/A/);
+    assert.doesNotMatch(stdout, /Nothing to undo|No data loss/);
   });
 
   it("name the client of an incident only if it has caused all of its losses", () => {

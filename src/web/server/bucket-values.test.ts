@@ -61,6 +61,6 @@ it("the page takes a key or a bucket back to a moment, downloads an object, and 
   const content = Buffer.concat(await Array.fromAsync(await download.createReadStream())).toString();
   assert.deepEqual([download.suggestedFilename(), content], ["a.html", "<p>first report</p>"]);
   await oldest.getByRole("button").click();
-  await page.getByText("1 object is changed back").waitFor();
+  await page.getByText("1 object will be reverted").waitFor();
   if (process.env.RELIGHT_SHOW_OUTPUT) await page.screenshot({ path: process.env.RELIGHT_SHOW_OUTPUT, fullPage: true });
 });

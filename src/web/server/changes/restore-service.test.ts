@@ -71,7 +71,7 @@ describe("a restore on the page", () => {
     assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 30);
 
     const [back, inBackup] = replaced.summary ?? [];
-    assert.deepEqual(back, { title: "Back", items: [{ text: "ORDERS: 30 messages." }] });
+    assert.deepEqual(back, { title: "Restored", items: [{ text: "ORDERS: 30 messages." }] });
     assert.ok(
       inBackup?.items[0]?.command?.endsWith(`side-by-side -r ${story.store.address}`),
       JSON.stringify(inBackup),
@@ -131,12 +131,12 @@ describe("a restore on the page", () => {
       (await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm: "ORDERS" }))).text;
     assert.equal(await alarms(), 1);
     const undo = await page.post<RestorePlanDocument>("/api/undo/plan", stream);
-    assert.match(undo.steps.join(" "), /^30 messages come back \(sequences 1 to 30\)\. 12 /);
+    assert.match(undo.steps.join(" "), /^30 messages will be restored \(sequences 1 to 30\)\. 12 /);
     assert.equal(undo.command, `relight undo '$G/ORDERS' -r ${story.store.address}`);
-    assert.match(await carryOut(undo), /30 messages are back\. The stream now has 42\..* held snapshot/);
+    assert.match(await carryOut(undo), /Restored 30 messages .*\(42 in total\)\..* safety backup/);
     assert.equal(await alarms(), 0);
     const { events } = await page.get<StreamDocument>("/api/streams/%24G/ORDERS");
-    assert.match(events.find(({ kind }) => kind === "restored")?.text ?? "", /^30 messages came back/);
+    assert.match(events.find(({ kind }) => kind === "restored")?.text ?? "", /^30 messages merged/);
     assert.equal((await page.post<RestorePlanDocument>("/api/undo/plan", stream)).refusals.length, 1);
 
     await purgeStream(server.nc, "ORDERS", { seq: 11 });
@@ -218,12 +218,15 @@ describe("a restore on the page", () => {
       return (refusals.length > 0 ? refusals.map(({ text }) => text) : steps).join(" ");
     };
 
-    assert.match(await plan("undo", { stream: "ORDERS" }), /^30 messages come back/);
-    assert.match(await plan("undo", { to: at, key: "mode" }), /1 key is changed back: mode/);
+    assert.match(await plan("undo", { stream: "ORDERS" }), /^30 messages will be restored/);
+    assert.match(await plan("undo", { to: at, key: "mode" }), /1 key will be reverted: mode/);
     assert.match(await plan("undo", { to: at, key: "size" }), /^Nothing has changed/);
     assert.match(await plan("restore", { at, replace: true }), /restore 2 messages/);
     for (const request of [{ at }, { at: null }, { at: null, others: ["ORDERS"] }])
-      assert.match(await plan("restore", { ...request, merge: true }), /1 key (?:differs from the backup|stays)/);
+      assert.match(
+        await plan("restore", { ...request, merge: true }),
+        /1 key differs from the backup|1 key.*modified after the backup/,
+      );
     assert.match(await plan("undo", {}), /^1 key differs from the backup/);
     const stream = "streams/%24G/KV_conf";
     for (const view of ["overview", "backups", "drills", stream, `${stream}/messages`, `${stream}/values?name=mode`])

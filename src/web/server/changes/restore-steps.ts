@@ -9,7 +9,7 @@ import { countText, shortNameList, timeText } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 
 const linesOf = (text: string): readonly string[] =>
-  text.replaceAll(`, which ${Flag.json} lists`, "").trim().split(/\n */);
+  text.replaceAll(` (use ${Flag.json} for the full list)`, "").trim().split(/\n */);
 
 /** What will happen, a line each. Pure. */
 export function planSteps(plan: RestorePlan, account: string): readonly string[] {

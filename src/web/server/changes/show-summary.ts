@@ -1,4 +1,3 @@
-import { Flag } from "../../../hints/flag.ts";
 import { nowhere, withWhereabouts } from "../../../hints/suggested-commands.ts";
 import { lossReportParts } from "../../../restore/losses/loss-report-text.ts";
 import { type LossReport, plainReport } from "../../../restore/plan/loss-report.ts";
@@ -14,9 +13,5 @@ export function showSummary(
   const plain = plainReport(report, (command, account) =>
     withWhereabouts([command], { ...nowhere, repository, connection: flagsOf(account) }),
   );
-  const summary = lossReportParts(plain).map(({ title, items }) => ({
-    title,
-    items: items.map((item) => ({ ...item, text: item.text.replace(`, which ${Flag.json} lists`, "") })),
-  }));
-  job.show({ summary });
+  job.show({ summary: lossReportParts(plain) });
 }

@@ -38,8 +38,8 @@ describe("the cluster's document", () => {
       documents.map(({ work }) => work),
       [
         null,
-        "The recovery will remove n3 and restore 1 stream from backups. This accepts the data loss in APP/AUDIT.",
-        "The recovery will restore 1 stream from backups.",
+        "The recovery will remove n3 and restore 1 stream from backup. This accepts the data loss in APP/AUDIT.",
+        "The recovery will restore 1 stream from backup.",
       ],
     );
   });
