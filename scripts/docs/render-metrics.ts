@@ -9,14 +9,13 @@ export function renderMetrics(): string {
     .filter(({ name }) => name.startsWith("relight_"))
     .map((metric) => {
       const { labelNames = [] } = metric as { readonly labelNames?: readonly string[] };
-      return [`\`${metric.name}\``, String(metric.type), labelNames.map((one) => `\`${one}\``).join(", "), metric.help];
+      return [`\`${metric.name}\``, labelNames.map((one) => `\`${one}\``).join(", "), metric.help];
     });
   return page(
     "Metrics",
     "src/agent/http/metrics.ts",
-    "```sh\ncurl -s localhost:8420/metrics | grep ^relight_stream_loss_seconds\n```",
-    "[The agent](agent.md) serves these at `/metrics`, beside the usual ones of a Node process.\n" +
-      "There are [alert rules and a dashboard](agent.md#monitor-the-agent) for them.",
-    table(["metric", "type", "labels", "meaning"], rows),
+    "[The agent](agent.md) serves these and the standard Node.js metrics at `/metrics`.\n" +
+      "`*_total` metrics are counters; the rest are gauges. See [alerts and dashboard](agent.md#monitor-the-agent).",
+    table(["metric", "labels", "description"], rows),
   );
 }

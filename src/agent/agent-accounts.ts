@@ -75,10 +75,14 @@ export class AgentAccounts implements AsyncDisposable {
       const name = await accountName(session.api);
       // A server lets a user in during the second of its expiry, and closes the connection before it answers.
       if (isUnnamed(name) && !isUnnamed(account.name ?? "")) {
-        const hint = "Check that the user has not expired, and may publish to $SYS.REQ.USER.INFO.";
-        throw new RelightError("CONNECTION_LOST", `the server did not name the account, which was ${account.name}`, {
-          hint,
-        });
+        const hint = "Check that the NATS user has not expired and has permission to publish to $SYS.REQ.USER.INFO.";
+        throw new RelightError(
+          "CONNECTION_LOST",
+          `the server did not report an account name (expected ${account.name})`,
+          {
+            hint,
+          },
+        );
       }
       account.name = name;
       this.#named.add(session);

@@ -27,6 +27,8 @@ export interface AgentHost {
   readonly hasKeyInEnvironment?: boolean;
   /** Relight's name and version, for manifests and reports. */
   readonly tool: string;
+  /** The version and commit, for the metrics: "1.2.0+5be10154". */
+  readonly version?: string;
 }
 
 /** The page that the agent serves beside its status. */
@@ -77,8 +79,8 @@ export interface AgentPage extends AsyncDisposable {
 /** The catalogue's hints name flags, which the agent does not take. */
 const hints: Partial<Record<ErrorCode, (settings: RepositorySettings) => string>> = {
   REPOSITORY_NOT_FOUND: (settings) =>
-    `Correct the address, or make the repository: ${shellCommand`relight init ${{ typed: storeWords(settings) }}`}`,
-  WRONG_KEY: () => "Correct its `password file`, `password command` or `identity`, or $RELIGHT_PASSWORD.",
+    `Check the repository location, or create the repository: ${shellCommand`relight init ${{ typed: storeWords(settings) }}`}`,
+  WRONG_KEY: () => "Check the repository's `password_file`, `password_command` or `identity`, or $RELIGHT_PASSWORD.",
 };
 
 /**

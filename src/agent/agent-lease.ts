@@ -21,7 +21,11 @@ export function agentLeases(store: Store, shard: Shard | undefined, report: Repo
   const holder = Buffer.from(JSON.stringify({ ...self, shard: shard && shardText(shard) }));
   const leaseIn = (place: Store): AgentLease =>
     optionalLease(new Lease(place, holder), store, ({ message, hint }) =>
-      report("warning", `the agent works without its lease, so a second agent would work too: ${message}`, hint),
+      report(
+        "warning",
+        `running without a lease, so a standby agent could become active at the same time: ${message}`,
+        hint,
+      ),
     );
   return shard
     ? { own: leaseIn(shardLeaseStore(store, shard)), whole: leaseIn(store) }
@@ -31,6 +35,6 @@ export function agentLeases(store: Store, shard: Shard | undefined, report: Repo
 /** Who holds a lease, for people. */
 export function holderText(holder: Uint8Array | undefined): string {
   const other = jsonIn<{ host: string; process: number; shard?: string }>(Buffer.from(holder ?? []).toString());
-  if (!other) return "one that has just started";
-  return `process ${other.process} on ${other.host}${other.shard ? `, which is shard ${other.shard}` : ""}`;
+  if (!other) return "still starting";
+  return `PID ${other.process} on ${other.host}${other.shard ? `, shard ${other.shard}` : ""}`;
 }

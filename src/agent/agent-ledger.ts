@@ -118,7 +118,7 @@ export class AgentLedger {
     } catch (error) {
       const { message, hint } = asRelightError(error);
       if (![...this.#troubles.values()].includes(message))
-        this.#context.report("trouble", `cannot record which streams each server holds: ${message}`, hint);
+        this.#context.report("trouble", `failed to update the cluster ledger: ${message}`, hint);
       this.#troubles.set(place, message);
       return undefined;
     }

@@ -177,8 +177,12 @@ const ofServers = [
 /** Two unnamed accounts also count as the same, because nothing distinguishes them. */
 function sameAccount(one: AgentAccount, account: string): RelightError {
   one.name = null;
-  const message = account ? `the account ${account} is configured twice` : "its server does not name its accounts";
-  return new RelightError("USAGE", message, { hint: "Name each account once. Give an unnamed account its own agent." });
+  const message = account
+    ? `account ${account} is configured more than once`
+    : "cannot distinguish the accounts because the server does not report account names";
+  return new RelightError("USAGE", message, {
+    hint: "Configure each account only once. Run a separate agent for each unnamed account.",
+  });
 }
 
 interface ChosenStreams {

@@ -16,13 +16,14 @@ import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/ne
 import { ifWritable } from "../repository/reports/reports.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isUnlisted } from "../repository/snapshots/snapshot.ts";
-import { countText, groupDigits, shortNameList, shortTextList } from "../text/text.ts";
+import { countText, formatBytes, groupDigits, shortNameList, shortTextList } from "../text/text.ts";
 import type { AgentAccount } from "./agent-accounts.ts";
 import { backUpRound, type RoundResult } from "./backup-round.ts";
 import { partOfShard } from "./due-work.ts";
 import type { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { isLeafOutage } from "./leaf-outages.ts";
+import { elapsedMs, sharedStreamDetails, streamDetails } from "./log-details.ts";
 import { targetsOf } from "./named-targets.ts";
 import { request } from "./notifications/request.ts";
 import type { PurgeWatch } from "./purge-watch.ts";
@@ -224,7 +225,7 @@ export class Backups {
   /** `since`: before the run, by `clock.monotonic()`. Only a run that `isWhole` can call the heartbeat. */
   async #say(backup: RepositoryBackup, since: number, { isWhole = true } = {}): Promise<boolean> {
     const { snapshot, results, failedAccounts, clockWarning, archiveWarning, postponed } = backup;
-    const { report, view } = this.#context;
+    const { report, view, clock, onBytesAdded } = this.#context;
     view.learn(snapshot);
     this.#purges?.learn(backup, since);
     await this.#following?.learn(backup, since);
@@ -238,22 +239,35 @@ export class Backups {
     for (const warning of repackWarnings(backup.repack)) report("trouble", warning);
     const changed = results.filter((one) => one.status === "stored" && one.how !== "unchanged").length;
     const failures = [
-      ...failedAccounts.map(({ account, error }) => `${account}: ${error.message}`),
-      ...results.flatMap((one) =>
-        one.status === "failed" ? [`${one.account}/${one.stream}: ${one.error.message}`] : [],
-      ),
-      ...snapshot.unexpected.filter(isUnlisted).map(({ account, text }) => `${account}: ${text}`),
+      ...failedAccounts.map(({ account, error }) => ({ account, stream: null, text: `${account}: ${error.message}` })),
+      ...results.flatMap((result) => {
+        if (result.status !== "failed") return [];
+        return { account: result.account, stream: result.stream, text: `${keyOf(result)}: ${result.error.message}` };
+      }),
+      ...snapshot.unexpected
+        .filter(isUnlisted)
+        .map(({ account, text }) => ({ account, stream: null, text: `${account}: ${text}` })),
     ];
-    const kib = groupDigits(Math.round(snapshot.addedBytes / 1024));
-    const streams = countText(results.length, "stream");
-    if (changed > 0) report("backup", `backed up ${streams}, ${groupDigits(changed)} of them changed: ${kib} KiB`);
+    onBytesAdded?.(snapshot.addedBytes);
+    if (changed > 0) {
+      const counts = `${groupDigits(changed)} changed, ${formatBytes(snapshot.addedBytes)} added`;
+      const details = {
+        ...sharedStreamDetails(results),
+        durationMs: elapsedMs(clock, since),
+        bytes: snapshot.addedBytes,
+      };
+      report("backup", `backed up ${countText(results.length, "stream")} (${counts})`, undefined, details);
+    }
     for (const { code, text, ...stream } of snapshot.unexpected)
-      if (code === "restarted") report("warning", `${keyOf(stream)}: ${text}`, "");
-    if (postponed.length > 0)
-      report("paused", `left for later, as a restore runs: ${shortNameList(postponed.map(keyOf))}`);
-    for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);
+      if (code === "restarted") report("warning", `${keyOf(stream)}: ${text}`, "", streamDetails(stream));
+    if (postponed.length > 0) {
+      const text = `backup of ${shortNameList(postponed.map(keyOf))} postponed: a restore is in progress`;
+      report("paused", text, undefined, sharedStreamDetails(postponed));
+    }
+    for (const failure of failures.slice(0, failuresSaid))
+      report("backup-failed", `failed to back up ${failure.text}`, undefined, streamDetails(failure));
     const more = failures.length - failuresSaid;
-    if (more > 0) report("backup-failed", `and ${more} more were not backed up`);
+    if (more > 0) report("backup-failed", `${countText(more, "more backup failure")} not shown`);
     if (isWhole) await this.#sendHeartbeat(backup);
     return failures.length === 0;
   }
@@ -274,7 +288,7 @@ export class Backups {
     const hasStreams = mayStoreNothing ? view.overview.total !== null : results.length > 0;
     if (!hasStreams || !this.#isAllWell()) return;
     await request(settings.heartbeat, { method: "GET", clock }).catch(({ message, hint }: RelightError) => {
-      report("trouble", `the heartbeat did not arrive: ${message}`, hint);
+      report("trouble", `failed to send the heartbeat: ${message}`, hint);
     });
   }
 
@@ -307,13 +321,23 @@ export class Backups {
       const known = this.#troubled.get(one);
       const why = obstacles.get(one);
       const name = one.name || one.label;
+      const details = streamDetails({ account: one.name });
       if (why === undefined) {
         this.#troubled.delete(one);
-        if (known?.isSaid) report("paused", `${name}: the cluster is well again, and backups no longer wait`);
+        if (known?.isSaid)
+          report("paused", `backups of account ${name} resumed: the cluster is healthy again`, undefined, {
+            ...details,
+            level: "info",
+          });
       } else if (known === undefined) this.#troubled.set(one, { since: view.now.getTime(), isSaid: false });
       else if (!known.isSaid) {
         known.isSaid = true;
-        report("paused", `${name}: backups wait a while for the cluster: ${shortTextList(why, 3)}`);
+        report(
+          "paused",
+          `backups of account ${name} delayed because the cluster is unhealthy: ${shortTextList(why, 3)}`,
+          undefined,
+          details,
+        );
       }
     }
   }

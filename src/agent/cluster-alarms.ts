@@ -10,6 +10,9 @@ const passingMs = 60_000;
 /** A stream that works again has this long to be backed up. */
 const catchUpMs = 120_000;
 
+/** Part of a released alarm id. */
+const unreachableName = "unseen";
+
 const idOf = ({ subject, name }: Pick<ClusterFault, "subject" | "name">): string => `cluster ${subject} ${name}`;
 const isOfLoss = ({ code }: Pick<Alarm, "code">): boolean => code === "lost-disk";
 
@@ -50,7 +53,7 @@ export class ClusterAlarms {
   }
 
   loseSight(reason: string, now = this.#clock.monotonic()): void {
-    const fault: ClusterFault = { subject: "meta", name: "unseen", reason: `it cannot be seen: ${reason}` };
+    const fault: ClusterFault = { subject: "meta", name: unreachableName, reason };
     this.see({ faults: [fault], unknown: [], unsettled: [], isCluster: false }, now);
     this.#sight = undefined;
   }
@@ -119,15 +122,21 @@ export class ClusterAlarms {
   #wordsOf({ subject, name, reason, advice, streams = [] }: ClusterFault): Pick<Alarm, "text" | "hint" | "streams"> {
     if (advice === undefined) {
       const plan = shellCommand`relight cluster plan ${{ typed: this.#typed }}`;
-      const text = `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`;
-      return { text, hint: `See what can be done with: ${plan}`, streams };
+      const text = `${headingOf({ subject, name })}: ${reason}`;
+      return { text, hint: `List the recovery options: ${plan}`, streams };
     }
     // The second way gives something up, so a person should read about it first.
     const otherWay = advice.otherwise
-      ? [{ text: "See what else can be done with", command: suggested`relight cluster plan` }]
+      ? [{ text: "List other recovery options", command: suggested`relight cluster plan` }]
       : [];
     return { text: textOf(advice), hint: stepsText([...advice.steps, ...otherWay], this.#typed), streams };
   }
+}
+
+function headingOf({ subject, name }: Pick<ClusterFault, "subject" | "name">): string {
+  if (subject === "disk") return `data loss on server ${name}`;
+  if (subject !== "meta") return `${subject} ${name} is unhealthy`;
+  return name === unreachableName ? "the cluster is unreachable" : "the cluster is unhealthy";
 }
 
 const textOf = ({ cause, losses }: Advice): string => [`${cause}.`, ...losses].join(" ").slice(0, -1);

@@ -43,7 +43,8 @@ export async function withConfiguredServers<Result>(
   const { done, failed } = await inEachAccount(context, { accounts, atOnce: mostUsers }, async (account) =>
     opened.use(await access.open(account, { ...context, purpose: "backup" })),
   );
-  if (done.length === 0) throw failed[0]?.error ?? new RelightError("NO_CREDENTIALS", "the file names no user");
+  if (done.length === 0)
+    throw failed[0]?.error ?? new RelightError("NO_CREDENTIALS", "the configuration file specifies no NATS user");
   return await work(done);
 }
 
@@ -117,7 +118,7 @@ export async function siteOfFile(
   if (!areMany && (hasNoAddress(first) || addresses.length === 0)) return { site: first, areMany };
   const found = await identifyConfigured(context, repository, connections, { dryRun: true }).catch((error: unknown) => {
     if (!isRelightError(error) || error.code === "SITE_UNCLEAR" || context.signal?.aborted) throw error;
-    throw unclearSite(`the repository does not tell which site is at ${addresses[0]}, and ${error.message}`, sites);
+    throw unclearSite(`cannot determine which site runs at ${addresses[0]}: ${error.message}`, sites);
   });
   const news = await newSiteOf(repository, found);
   if (news) throw noBackupsOf(news);

@@ -68,7 +68,7 @@ describe("copies to a further repository", () => {
       bytes[bytes.length - 1] = (bytes.at(-1) as number) ^ 1;
       writeFileSync(join(packs, name), bytes);
     }
-    assert.equal(await copyOnce(story, async () => target), "copied 0 snapshots to offsite; 1 could not be copied");
+    assert.equal(await copyOnce(story, async () => target), "copied 0 snapshots to offsite; failed to copy 1 snapshot");
   });
 
   it("need a key that reads messages", async () => {
@@ -78,7 +78,7 @@ describe("copies to a further repository", () => {
     const writer = await Repository.open(story.store, { identities: [identity] });
     await assert.rejects(
       openCopy(writer, offsite.repository, async () => story.repository),
-      (error) => isRelightError(error, "WRONG_KEY") && /reads none/.test(error.message),
+      (error) => isRelightError(error, "WRONG_KEY") && /write-only key/.test(error.message),
     );
   });
 });

@@ -14,6 +14,7 @@ import { countText } from "../text/text.ts";
 import { dayMs } from "../time/duration.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
+import { elapsedMs } from "./log-details.ts";
 import { thinOut } from "./upkeep.ts";
 
 /** Copies may run every few minutes, but retention and a look at the lifecycle rules are needed only once a day. */
@@ -40,9 +41,9 @@ export class Copies {
     const { repository, view, tool, report, signal } = this.#context;
     const kind = `copy-${name}` as const;
     const place = settings.repository;
+    const startedAt = view.clock.monotonic();
     const last = copyReport(view.facts.newest, { name, place });
-    if (last.doneAt === null && last.failure === null)
-      report("copy", `copying everything to ${name} for the first time`);
+    if (last.doneAt === null && last.failure === null) report("copy", `starting the initial copy to ${name}`);
     let { lifecycle } = last;
     try {
       const whole = await this.#open(name, settings);
@@ -71,18 +72,18 @@ export class Copies {
         lockFailure: thinned ? thinned.lockFailure : last.lockFailure,
         lifecycle,
       });
-      const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
-      const details = thinned?.details ?? "";
-      const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";
-      const ofLocks = thinned?.lockWarning ? `; ${thinned.lockWarning}` : "";
-      report(
-        "copy",
-        `copied ${countText(copied, "snapshot")} to ${name}${deleted}${details}${left}${ofLocks}`,
-        undefined,
-        {
-          failed: damaged.length > 0,
-        },
-      );
+      const parts = [
+        `copied ${countText(copied, "snapshot")} to ${name}`,
+        thinned?.forgotten ? `; deleted ${countText(thinned.forgotten, "expired snapshot")} from the copy` : "",
+        thinned?.details ?? "",
+        damaged.length > 0 ? `; failed to copy ${countText(damaged.length, "snapshot")}` : "",
+        thinned?.lockWarning ? `; ${thinned.lockWarning}` : "",
+      ];
+      report("copy", parts.join(""), undefined, {
+        failed: damaged.length > 0,
+        durationMs: elapsedMs(view.clock, startedAt),
+        bytes: results.reduce((sum, result) => sum + (result.status === "copied" ? result.bytes : 0), 0),
+      });
       return damaged.length === 0;
     } catch (thrown) {
       this.#opened.delete(name);
@@ -105,7 +106,7 @@ export class Copies {
       if (site) await this.#record(name, whole.ofSite(site), policy);
     } catch (thrown) {
       const { message, hint } = asRelightError(thrown);
-      if (!signal.aborted) report("warning", `cannot record the retention policy in copy ${name}: ${message}`, hint);
+      if (!signal.aborted) report("warning", `failed to save the retention policy to copy ${name}: ${message}`, hint);
     }
   }
 
@@ -146,17 +147,13 @@ export async function openCopy(
   open: (settings: RepositorySettings) => Promise<Repository>,
 ): Promise<Repository> {
   if (!source.readsMessages) {
-    throw new RelightError(
-      "WRONG_KEY",
-      `a copy reads all messages, and the key for ${source.store.address} reads none`,
-      {
-        hint: "Give the agent a key that reads messages, or run `relight copy` where there is one.",
-      },
-    );
+    throw new RelightError("WRONG_KEY", `cannot copy ${source.store.address} with a write-only key`, {
+      hint: "Configure the agent with a key that has read access, or run `relight copy` on a host that has such a key.",
+    });
   }
   const target = await open(settings);
   if (target.config.id !== source.config.id) return target;
-  throw new RelightError("USAGE", `${target.store.address} is the repository that backups are written to`, {
-    hint: `Make another one with relight init. A copy of its files is not enough.`,
+  throw new RelightError("USAGE", `the copy destination ${target.store.address} is the same repository as the source`, {
+    hint: "Create a separate repository with `relight init`. Do not create it by copying the files of the source repository.",
   });
 }

@@ -50,7 +50,11 @@ export class CoverageWatch {
     const lasting = streams.filter((one) => this.#seen.has(keyOf(one)));
     this.#seen = new Set(streams.map(keyOf));
     if (lasting.length < streams.length)
-      report("warning", `no agent backs up ${namesOf(streams)}, because another one has a different file`, oneFileHint);
+      report(
+        "warning",
+        `no agent is backing up ${namesOf(streams)}: the agents have different configuration files`,
+        oneFileHint,
+      );
     if (lasting.length === 0) return;
     const content = { host: hostname(), streams: lasting.slice(0, mostReported), validMs: this.#everyMs + spareMs };
     await reportOf(repository, "uncovered", content);

@@ -1,11 +1,12 @@
 import { asRelightError } from "../errors.ts";
 import { attemptsKind, nextAttempts } from "../maintenance/overview/drill-attempts.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
-import { passedText } from "../maintenance/overview/partial-drills.ts";
+import { partialText } from "../maintenance/overview/partial-drills.ts";
 import { countText, shortNameList } from "../text/text.ts";
 import { partOfShard } from "./due-work.ts";
-import type { JobContext } from "./job-context.ts";
-import type { UpkeepContext, UpkeepResult } from "./upkeep.ts";
+import type { EventDetails, JobContext } from "./job-context.ts";
+import { elapsedMs, sharedStreamDetails } from "./log-details.ts";
+import type { UpkeepContext } from "./upkeep.ts";
 
 type DrillContext = UpkeepContext & Pick<JobContext, "view" | "report">;
 
@@ -13,9 +14,9 @@ type DrillContext = UpkeepContext & Pick<JobContext, "view" | "report">;
 export async function drill(context: DrillContext, streams: readonly string[]): Promise<boolean> {
   let isGood = true;
   await inPartsIfNeeded(streams, async (some) => {
-    const { text, failed } = await drillTogether(context, some);
-    context.report("drill", text, undefined, { failed });
-    isGood &&= !failed;
+    const { text, ...details } = await drillTogether(context, some);
+    context.report("drill", text, undefined, details);
+    isGood &&= !details.failed;
   });
   return isGood;
 }
@@ -44,7 +45,8 @@ export async function inPartsIfNeeded(
 async function drillTogether(
   { repository, settings, view, tool, signal }: DrillContext,
   streams: readonly string[],
-): Promise<UpkeepResult> {
+): Promise<EventDetails & { readonly text: string }> {
+  const startedAt = view.clock.monotonic();
   const { drillRestore } = await import("../drill/restore/drill-restore.ts");
   const drilled = await drillRestore(repository, {
     snapshot: "latest",
@@ -64,9 +66,19 @@ async function drillTogether(
   });
   const failed = drilled.streams.filter(({ differences }) => differences.length > 0);
   const names = shortNameList(failed.map(({ stream }) => stream));
-  const came = failed.length === 0 ? passedText(drilled.streams) : `these differ: ${names}`;
+  const restored = `restored ${countText(streams.length, "stream")} in ${Math.ceil(drilled.seconds.restore)} s`;
   return {
-    text: `restored ${countText(streams.length, "stream")} in a drill in ${Math.ceil(drilled.seconds.restore)} s: ${came}`,
+    text:
+      failed.length > 0
+        ? `drill failed: ${restored}, but found differences in ${names}`
+        : drillPassedText(restored, drilled.streams),
+    ...sharedStreamDetails(drilled.streams),
+    durationMs: elapsedMs(view.clock, startedAt),
     failed: failed.length > 0,
   };
+}
+
+export function drillPassedText(restored: string, streams: Parameters<typeof partialText>[0]): string {
+  const partial = partialText(streams);
+  return `drill passed: ${restored}${partial === undefined ? "" : `; ${partial}`}`;
 }

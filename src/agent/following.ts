@@ -13,6 +13,7 @@ import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../rep
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { newestTime } from "../time/newest-time.ts";
 import type { JobContext } from "./job-context.ts";
+import { sharedStreamDetails, streamDetails } from "./log-details.ts";
 import { targetsOf } from "./named-targets.ts";
 
 /** Backups may come every few seconds, which would leave as many merged objects. */
@@ -67,9 +68,14 @@ export class Following {
       isWanted: (stream) => this.#isWanted(stream),
       expectPurges: this.#expectPurges,
       onEvent: (event) => {
-        if (event.kind !== "trouble") return report("following", followText(event));
+        if (event.kind === "warning") return report("following", followText(event), undefined, { level: "warn" });
+        if (event.kind === "recovered") return report("following", followText(event));
+        if (event.kind !== "trouble") return report("following", followText(event), undefined, streamDetails(event));
         if (event.error.code === "WRONG_KEY") context.view.outdate();
-        report("following", followText(event), event.stall && event.error.hint, { failed: true });
+        report("following", followText(event), event.stall && event.error.hint, {
+          ...sharedStreamDetails(event.stall?.streams ?? []),
+          failed: true,
+        });
       },
       snapshot: backUp,
       audit,
@@ -99,7 +105,7 @@ export class Following {
     // After a reload or a takeover, the next follower goes on at once.
     const unstored = await follower.run(signal, () => end?.signal.aborted === true);
     view.unmoved = undefined;
-    if (unstored) report("trouble", `following: ${unstored.message}`, unstored.hint);
+    if (unstored) report("trouble", `continuous backup: ${unstored.message}`, unstored.hint);
     if (end?.signal.aborted) end.unstored = unstored;
   }
 
@@ -191,6 +197,6 @@ export class Following {
     const { code, message, hint } = asRelightError(error);
     // The scheduler then reads the repository, and has it opened with the new key.
     if (code === "WRONG_KEY") this.#context.view.outdate();
-    if (!this.#context.signal.aborted) this.#context.report("trouble", `following: ${message}`, hint);
+    if (!this.#context.signal.aborted) this.#context.report("trouble", `continuous backup: ${message}`, hint);
   };
 }

@@ -57,13 +57,15 @@ export interface EventDetails {
   readonly stream?: string | undefined;
   /** Duration of the job, in milliseconds. */
   readonly durationMs?: number | undefined;
-  /** Bytes added by a backup or copy, read by a verification, or freed by retention. */
+  /** Bytes added by a backup or copy, read from replicas, or freed by retention. */
   readonly bytes?: number | undefined;
 }
 
 export type Report = (kind: AgentEvent["kind"], text: string, hint?: string, details?: EventDetails) => void;
 
-export type JobName = "backup" | "first-backup" | "verification" | "replicas" | "retention" | "drill" | "copy";
+export const jobNames = ["backup", "first-backup", "verification", "replicas", "retention", "drill", "copy"] as const;
+
+export type JobName = (typeof jobNames)[number];
 
 /** The agent's work goes on until it is cancelled, so it always has a signal. */
 export type AgentContext = { readonly [Key in keyof Context]-?: NonNullable<Context[Key]> };
@@ -96,4 +98,6 @@ export interface JobContext extends AgentContext {
   readonly openRepository: (settings: RepositorySettings) => Promise<Repository>;
   /** Gets each job that has ended, also one that failed. It must not throw. */
   readonly onDone: (job: JobName, seconds: number, ok: boolean) => void;
+  /** Gets the bytes that each snapshot has added to the repository. */
+  readonly onBytesAdded?: ((bytes: number) => void) | undefined;
 }

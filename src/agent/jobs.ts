@@ -4,6 +4,7 @@ import type { WorkFailures } from "../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import type { JobContext, JobName } from "./job-context.ts";
+import { elapsedMs } from "./log-details.ts";
 
 /** The pause after a failure of the repository. A strict `lose at most` shortens it. */
 const againAfterMs = 30_000;
@@ -75,7 +76,7 @@ export class Jobs {
       .catch((thrown: unknown) => {
         if (signal.aborted) return false;
         const { message, hint } = asRelightError(thrown);
-        report("trouble", `${called} failed: ${message}`, hint);
+        report("trouble", `${called} failed: ${message}`, hint, { durationMs: elapsedMs(clock, began) });
         this.failures[job] = { text: message, hint };
         this.#notBefore.set(called, clock.monotonic() + (isBackup ? this.againAfterMs : 60 * againAfterMs));
         return false;
@@ -101,7 +102,8 @@ export class Jobs {
     } catch (thrown) {
       if (isRelightError(thrown, "WRONG_KEY", "LEASE_LOST")) throw thrown;
       const { text, hint } = failureOf(asRelightError(thrown));
-      if (!this.#notBefore.has(what)) this.#context.report("trouble", `cannot store the ${what}: ${text}`, hint);
+      if (!this.#notBefore.has(what))
+        this.#context.report("trouble", `failed to save the ${what} to the repository: ${text}`, hint);
       this.failures.reports = { text, hint };
       this.#notBefore.set(what, this.#context.clock.monotonic() + this.againAfterMs);
     }

@@ -4,6 +4,7 @@ import { removeDeadScratch } from "../system/files/scratch-directory.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { describeSettings } from "./configuration/describe-settings.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
+import { ProcessMetrics } from "./http/process-metrics.ts";
 import type { AgentEvent } from "./job-context.ts";
 import { type RunContext, runAgent } from "./run-agent.ts";
 
@@ -40,6 +41,8 @@ export async function keepAgent(
     isReloadDue = true;
   };
   let settings = await loadSettings(path, shard);
+  const processMetrics = new ProcessMetrics(host.version);
+  processMetrics.recordReloadSuccess(clock.now());
   describe();
   // The next drill, which would do this too, may be a week away.
   await removeDeadScratch();
@@ -53,17 +56,15 @@ export async function keepAgent(
         await openConfigured(host, next.repository);
         await host.preparePage(next);
         settings = next;
-        say("reloaded", `the configuration was read again: ${path}`, "");
+        processMetrics.recordReloadSuccess(clock.now());
+        say("reloaded", `reloaded configuration file ${path}`, "");
         describe();
         renewal.abort();
       } catch (error) {
         const { message, hint } = asRelightError(error);
-        const text = `the agent keeps the old configuration, because the new one has errors:\n${message}`;
-        say(
-          "trouble",
-          text,
-          `${hint}\nIf you have changed a variable, restart the agent: a reload does not read those.`,
-        );
+        processMetrics.recordReloadFailure();
+        const text = `reload failed, keeping the previous configuration:\n${message}`;
+        say("trouble", text, `${hint}\nTo apply changed environment variables, restart the agent.`);
       }
     };
     if (isReloadDue) reload.now();
@@ -74,6 +75,7 @@ export async function keepAgent(
       const context: RunContext = {
         clock,
         end,
+        processMetrics,
         signal: AbortSignal.any([signal, renewal.signal]),
         onEvent: (event) => {
           if (event.kind === "page") good = tried;
@@ -84,20 +86,21 @@ export async function keepAgent(
     } catch (error) {
       renewal.abort();
       if (isRelightError(error, "SITE_CHANGED")) {
-        say("warning", `${error.message}, so the agent begins anew`, "");
+        say("warning", `${error.message}; restarting the agent`, "");
         await clock.sleep(1_000, signal);
         continue;
       }
       // Some faults show only at the start, such as a port that is taken.
       if (good !== undefined && good !== tried) {
         const { message, hint } = asRelightError(error);
-        say("trouble", `the agent goes back to the old configuration, because the new one fails: ${message}`, hint);
+        processMetrics.recordReloadFailure();
+        say("trouble", `reload failed, rolling back to the previous configuration: ${message}`, hint);
         settings = good;
         continue;
       }
       // After `relight key rotate` the repository has to be opened again.
       if (!isRelightError(error, "WRONG_KEY") || clock.monotonic() - began < soonMs) throw error;
-      say("trouble", "the repository has new keys, and is opened again", "");
+      say("trouble", "repository keys have changed; reopening the repository", "");
     }
   }
 }

@@ -95,7 +95,7 @@ export class PurgeWatch implements AuditedSnapshots {
       },
       onEnd: (error) => {
         if (error && !isFailing && !signal.aborted)
-          report("trouble", `the backup after a purge or deletion failed: ${error.message}`, error.hint);
+          report("trouble", `failed to back up after a stream was purged or deleted: ${error.message}`, error.hint);
         isFailing = error !== undefined;
       },
     });

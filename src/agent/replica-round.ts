@@ -83,7 +83,7 @@ async function confirmed(
   const again = await findDamage(check, suspect.range, steps);
   if (again.kind !== "damaged") return again.kind === "whole" ? { ...again, left: suspect.left } : again;
   const servers = suspect.servers.filter((server) => again.servers.includes(server));
-  return servers.length > 0 ? suspect : { kind: "unread", reason: "its replicas kept changing" };
+  return servers.length > 0 ? suspect : { kind: "unread", reason: "the replicas kept changing during verification" };
 }
 
 function afterPart(check: ReplicaCheck, part: VerifiedPart, steps: RoundSteps): ReplicaCheck {

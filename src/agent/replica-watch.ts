@@ -17,6 +17,7 @@ import { agentLogins } from "./agent-logins.ts";
 import { accountWords } from "./agent-whereabouts.ts";
 import type { ReplicaSettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
+import { elapsedMs, streamDetails } from "./log-details.ts";
 import { targetsOf } from "./named-targets.ts";
 import { doubtedStreams, inTurn, type RoundSteps, readDamageAgain, readOn } from "./replica-round.ts";
 import { isDue } from "./schedule.ts";
@@ -74,7 +75,7 @@ export class ReplicaWatch {
       if (this.#context.signal.aborted || isRelightError(error, "WRONG_KEY", "LEASE_LOST")) throw error;
       // A job that throws rests for half an hour, but the repair itself stops a server.
       const { message, hint } = asRelightError(error);
-      if (message !== this.#failure) this.#context.report("trouble", `cannot verify the replicas: ${message}`, hint);
+      if (message !== this.#failure) this.#context.report("trouble", `replica verification failed: ${message}`, hint);
       this.#failure = message;
       return false;
     } finally {
@@ -85,6 +86,7 @@ export class ReplicaWatch {
   async #run(): Promise<boolean> {
     const { settings, repository, view, report, signal, clock } = this.#context;
     const [isScheduled, before] = [this.#isScheduled, this.#stored];
+    const startedAt = clock.monotonic();
     await using session = await openCluster({ signal, clock }, agentLogins(settings), { purpose: "backup" });
     const observers = observersOf(session);
     const probe = await observeCluster({ ...observers, signal, clock });
@@ -114,9 +116,9 @@ export class ReplicaWatch {
     const steps: RoundSteps = {
       read: async ({ account, stream }, range, maxBytes) => {
         const api = apis.get(account);
-        if (api === undefined) return [{ kind: "unread", reason: "its account cannot be reached" }, 0];
+        if (api === undefined) return [{ kind: "unread", reason: "the account is unreachable" }, 0];
         if (view.facts.restoring?.has(keyOf({ account, stream })))
-          return [{ kind: "unread", reason: "being restored" }, 0];
+          return [{ kind: "unread", reason: "a restore is in progress" }, 0];
         const began = total;
         const onBytes = (bytes: number): void => {
           total += bytes;
@@ -128,7 +130,8 @@ export class ReplicaWatch {
       note: async (check) => {
         const news = newsOf(checks.get(keyOf(check)), check);
         checks.set(keyOf(check), check);
-        if (news) report("verification", news, undefined, { failed: check.damage !== undefined });
+        if (news)
+          report("verification", news, undefined, { ...streamDetails(check), failed: check.damage !== undefined });
         if (news || clock.monotonic() - stored.at >= storeEveryMs) await store();
       },
       now: () => view.now.toISOString(),
@@ -139,7 +142,12 @@ export class ReplicaWatch {
     await store(isScheduled ? steps.now() : before.ranAt);
     const all = [...checks.values()];
     const damaged = all.filter(({ damage }) => damage).length;
-    if (isScheduled) report("verification", summaryOf(all, damaged, total), undefined, { failed: damaged > 0 });
+    if (isScheduled)
+      report("verification", summaryOf(all, damaged, total), undefined, {
+        failed: damaged > 0,
+        durationMs: elapsedMs(clock, startedAt),
+        bytes: total,
+      });
     return damaged === 0;
   }
 }
@@ -148,12 +156,12 @@ export class ReplicaWatch {
 function newsOf(before: ReplicaCheck | undefined, now: ReplicaCheck): string | undefined {
   if (now.damage && !before?.damage) return `${keyOf(now)}: ${damageText(now.damage)}`;
   return before?.damage && !now.damage
-    ? `${keyOf(now)}: its replicas are equal again where one was damaged`
+    ? `the replicas of ${keyOf(now)} match again in the previously damaged range`
     : undefined;
 }
 
 function summaryOf(checks: readonly ReplicaCheck[], damaged: number, bytes: number): string {
   const unread = checks.filter(({ notChecked }) => notChecked).length;
-  const found = damaged > 0 ? `damage in ${countText(damaged, "stream")}` : "no damage found";
-  return `read ${formatBytes(bytes)} of replicas: ${found}${unread > 0 ? `; ${countText(unread, "stream")} not checked` : ""}`;
+  const found = damaged > 0 ? `found damage in ${countText(damaged, "stream")}` : "no damage found";
+  return `verified ${formatBytes(bytes)} of replica data: ${found}${unread > 0 ? `; ${countText(unread, "stream")} not checked` : ""}`;
 }

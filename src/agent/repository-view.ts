@@ -50,6 +50,8 @@ export class RepositoryView {
   #lastFailure: Failure | undefined;
   /** Set while this process watches the servers for what killed restores have left. */
   seen: RepositoryFacts["seen"];
+  /** The size of the packs and the log. Set while this process does the work for the whole repository. */
+  storedBytes: number | undefined;
   /** The flags for suggested commands about an account. */
   readonly whereabouts: (account: string | null) => Whereabouts;
 

@@ -12,9 +12,11 @@ import { Copies } from "./copies.ts";
 import type { DueWork } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
 import type { Jobs } from "./jobs.ts";
+import { elapsedMs } from "./log-details.ts";
 import { targetsOf } from "./named-targets.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
 import { ReplicaWatch } from "./replica-watch.ts";
+import { SizeMeter } from "./size-meter.ts";
 import { UnfinishedWatch } from "./unfinished-watch.ts";
 import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
@@ -24,6 +26,7 @@ export class RepositoryWork {
   readonly #jobs: Jobs;
   readonly #alarms: AlarmRound;
   readonly #copies: Copies;
+  readonly #size: SizeMeter;
   /** Undefined without a user of the system account. */
   readonly #watch: ClusterWatch | undefined;
   /** Undefined without `verify replicas`. */
@@ -39,6 +42,7 @@ export class RepositoryWork {
     this.#watch = context.settings.site && new ClusterWatch(context);
     this.#alarms = new AlarmRound(context, this.#watch);
     this.#copies = new Copies(context);
+    this.#size = new SizeMeter(context);
     this.#replicas = context.settings.replicas && new ReplicaWatch(context, context.settings.replicas);
   }
 
@@ -57,6 +61,7 @@ export class RepositoryWork {
 
   /** Resolves some time after the signal is aborted. */
   async ended(): Promise<void> {
+    this.#context.view.storedBytes = undefined;
     await Promise.all(this.#loops);
   }
 
@@ -80,7 +85,7 @@ export class RepositoryWork {
       accounts: allAccounts ? [...all].sort().map((name) => ({ label: name, name })) : accounts,
     };
     if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;
-    await this.#jobs.record("targets", async () => {
+    await this.#jobs.record("RPO and RTO settings", async () => {
       await reportOf(repository, "targets", targets);
       await view.refresh({ atOnce: true });
     });
@@ -96,14 +101,17 @@ export class RepositoryWork {
     const patterns = new Set(policy.perStream?.map(({ match }) => match));
     const dropped = (previous?.perStream ?? []).map(({ match }) => match).filter((match) => !patterns.has(match));
     if (dropped.length > 0)
-      report("warning", `the configuration no longer sets retention for ${shortNameList(dropped)}`);
+      report("warning", `the retention rules for ${shortNameList(dropped)} were removed from the configuration`);
   }
 
   /** Begins what is due. `onVerifying` is called when a verification begins. */
   begin(due: DueWork, onVerifying: () => void): void {
     const [jobs, signal] = [this.#jobs, this.#context.signal];
+    void this.#size.refresh();
     if (jobs.mayReadMuch && due.retention) {
-      jobs.begin({ job: "retention", signal }, () => this.#say("retention", this.#retain()));
+      jobs.begin({ job: "retention", signal, onEnd: () => this.#size.invalidate() }, () =>
+        this.#say("retention", this.#retain()),
+      );
     }
     if (jobs.mayReadMuch && due.verification) {
       jobs.begin({ job: "verification", signal }, () => {
@@ -113,8 +121,7 @@ export class RepositoryWork {
     }
     // This reads the servers and not the repository, so it holds up no other job.
     const replicas = this.#replicas;
-    if (replicas?.isDue)
-      jobs.begin({ job: "replicas", called: "verification of replicas", signal }, () => replicas.run());
+    if (replicas?.isDue) jobs.begin({ job: "replicas", called: "replica verification", signal }, () => replicas.run());
     // Copies run beside the other jobs, because they mostly wait for the network.
     for (const copy of this.#context.settings.copies.filter(({ name }) => due.copies.includes(name))) {
       jobs.begin({ job: "copy", called: `copy to ${copy.name}`, signal }, () => this.#copies.run(copy));
@@ -123,7 +130,7 @@ export class RepositoryWork {
 
   /** Throws like `Jobs.record`. */
   async recordAlarms(): Promise<void> {
-    await this.#jobs.record("alarms", () => this.#alarms.write());
+    await this.#jobs.record("alarm state", () => this.#alarms.write());
   }
 
   async #retain(): Promise<UpkeepResult> {
@@ -137,9 +144,10 @@ export class RepositoryWork {
   }
 
   async #say(job: "verification" | "retention", work: Promise<UpkeepResult>): Promise<boolean> {
-    const { text, failed, rulesHiddenBecause } = await work;
-    const { report, repository } = this.#context;
-    report(job, text, undefined, { failed });
+    const { report, repository, clock } = this.#context;
+    const startedAt = clock.monotonic();
+    const { text, failed, bytes, rulesHiddenBecause } = await work;
+    report(job, text, undefined, { failed, durationMs: elapsedMs(clock, startedAt), bytes });
     if (rulesHiddenBecause && !this.#hasToldOfRules) {
       this.#hasToldOfRules = true;
       report("warning", ...hiddenRulesWords(repository.store, rulesHiddenBecause));

@@ -5,6 +5,7 @@ import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { countText } from "../text/text.ts";
 import { newestTime } from "../time/newest-time.ts";
 import type { Report } from "./job-context.ts";
+import { streamDetails } from "./log-details.ts";
 
 const mostSaid = 20;
 
@@ -29,7 +30,8 @@ export class RestoreNews {
     const news = restores.filter((one) => (one.at > since || unfollowed.has(one)) && !this.#said.has(idOf(one)));
     for (const one of restores) this.#said.add(idOf(one));
     for (const one of news.slice(0, mostSaid))
-      this.#report("restore", `${keyOf(one)} was restored: ${restoreText(one)}`);
-    if (news.length > mostSaid) this.#report("restore", `and ${countText(news.length - mostSaid, "more restore")}`);
+      this.#report("restore", `${keyOf(one)} was restored: ${restoreText(one)}`, undefined, streamDetails(one));
+    if (news.length > mostSaid)
+      this.#report("restore", `${countText(news.length - mostSaid, "more restore")} not shown`);
   }
 }

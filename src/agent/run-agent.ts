@@ -22,6 +22,7 @@ import { agentWhereabouts } from "./agent-whereabouts.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import { CoverageWatch } from "./coverage-watch.ts";
 import { Metrics } from "./http/metrics.ts";
+import { ProcessMetrics } from "./http/process-metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
 import type { AgentContext, AgentEvent, JobContext, Report } from "./job-context.ts";
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
@@ -36,7 +37,9 @@ import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
 /** The signal ends the agent. */
-export type RunContext = AgentContext & EventContext<AgentEvent> & Pick<JobContext, "end">;
+export type RunContext = AgentContext &
+  EventContext<AgentEvent> &
+  Pick<JobContext, "end"> & { readonly processMetrics?: ProcessMetrics };
 
 /** An agent that stands by reads the repository this often, for its metrics. */
 const standByMs = 30_000;
@@ -54,7 +57,7 @@ const namesShown = 100;
 export async function runAgent(context: RunContext, settings: AgentSettings, host: AgentHost): Promise<void> {
   const changed = new AbortController();
   const running = { ...context, signal: AbortSignal.any([context.signal, changed.signal]) };
-  const { signal, clock, onEvent } = running;
+  const { signal, clock, onEvent, processMetrics = new ProcessMetrics(host.version) } = running;
   let siteName = settings.siteName;
   const whereaboutsOf = (facts: RepositoryFacts, account: string | null): Whereabouts => ({
     ...agentWhereabouts(settings, facts, account),
@@ -62,23 +65,23 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   });
   let inText = (text: string): string => text;
   let noteFailure: RepositoryView["noteFailure"] | undefined;
-  const report: Report = (kind, said, given, outcome) => {
-    if (kind === "trouble" || kind === "backup-failed" || outcome?.failed)
-      noteFailure?.({ text: said, hint: given || "Read the agent's log." });
+  const report: Report = (kind, said, given, details) => {
+    if (kind === "trouble" || kind === "backup-failed" || details?.failed)
+      noteFailure?.({ text: said, hint: given || "Check the agent's log." });
     const [text, hint] = [inText(said), given && withWhereabouts(inText(given), whereaboutsOf(noFacts, null))];
     onEvent?.({
       kind,
       at: new Date(clock.now()).toISOString(),
       text,
       ...(hint === undefined ? {} : { hint }),
-      ...outcome,
+      ...details,
     });
   };
   const confirm = async (): Promise<void> => await lease?.confirm();
   let lease: AgentLease | undefined;
   const prepared = await host.preparePage(settings);
   const announce = (port: number): StartAlarm => {
-    report("page", `the web UI is at ${prepared.address(port)}`);
+    report("page", `web UI available at ${prepared.address(port)}`);
     const origin = alarmOrigin(settings, prepared.address(port));
     const channels = channelsOf(settings.alarms, origin, publishOnce({ signal, clock }, settings), running);
     return new StartAlarm(
@@ -96,6 +99,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     page: prepared,
     needsKey: namesKey(settings.repository),
     report,
+    processMetrics,
     alarmAt: (port) => {
       announced = announce(port);
       return announced;
@@ -129,11 +133,14 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   inText = (text) => view.facts.site?.names.inText(text) ?? text;
   noteFailure = (failure) => view.noteFailure(failure);
   let scheduler: Scheduler | undefined;
-  const metrics = new Metrics({
-    view,
-    isWorking: () => scheduler !== undefined,
-    isPaused: () => scheduler?.isPaused === true,
-  });
+  const metrics = new Metrics(
+    {
+      view,
+      isWorking: () => scheduler !== undefined,
+      isPaused: () => scheduler?.isPaused === true,
+    },
+    processMetrics,
+  );
   await using page = prepared.open(unleased, view, {
     log: (text, kind = "warning") => report(kind, text),
     work: () => (shard ? workOfShards(unleased, view, settings.backup) : scheduler),
@@ -150,11 +157,12 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
         cause.code === unexplained && ageOf(since, view.now) > hangingMs;
       const hangs = scheduler && (clock.monotonic() - scheduler.tickedAt > hangingMs || stalls.some(isStuck));
       const lines = stalls.map(
-        (one) => `trouble with ${shortNameList(one.streams.map(keyOf), namesShown)}: ${stallText(one)}`,
+        (one) =>
+          `continuous backup stalled for ${shortNameList(one.streams.map(keyOf), namesShown)}: ${stallText(one)}`,
       );
-      return { fault: hangs ? "the agent hangs" : undefined, troubles: lines.map(inText) };
+      return { fault: hangs ? "the agent is stuck" : undefined, troubles: lines.map(inText) };
     },
-    readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
+    readiness: () => (view.isRead && !view.trouble ? undefined : "the repository is not loaded yet or is unreadable"),
   });
   const startAlarm = announced ?? announce(server.port);
   // The first site's alarms keep their name when another site comes.
@@ -175,9 +183,9 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     const guard = (some: Store): Store => guardedStore(some, of.confirm);
     const what = "alarms, verification, retention and copies";
     const onWait = (other?: Uint8Array): void =>
-      report("settings", `another agent does the ${what}: ${holderText(other)}`);
+      report("settings", `${what} are handled by another agent (${holderText(other)})`);
     await workUnderLease(of, { signal: end, clock, onWait }, async (held) => {
-      report("working", `this shard does the ${what} for all shards`);
+      report("working", `this shard now handles ${what} for all shards`);
       const openRepository: JobContext["openRepository"] = (other) => open(other, guard);
       const guarded = repository.through(guard(store));
       await shard.lead({ ...context, signal: held, repository: guarded, confirm: of.confirm, openRepository });
@@ -192,12 +200,15 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
       onAsked: (error) => startAlarm.see(error),
       onWait: (other) => {
         isWaiting = true;
-        report("waiting", `another agent works: ${holderText(other)}`);
+        report("waiting", `on standby: another agent is active (${holderText(other)})`);
       },
     },
     async (held) => {
       isWaiting = false;
-      report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
+      report(
+        "working",
+        `agent is active for repository ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`,
+      );
       await using accounts = new AgentAccounts(settings);
       const context: JobContext = {
         signal: held,
@@ -214,7 +225,8 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
         confirmSite: (servers, signal) => site.confirm(servers, { signal }),
         end: running.end,
         openRepository: (other) => open(other, (store) => guardedStore(store, confirm)),
-        onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
+        onDone: (job, seconds, ok) => processMetrics.recordJob(job, seconds, ok),
+        onBytesAdded: (bytes) => processMetrics.recordAddedBytes(bytes),
       };
       scheduler = new Scheduler(context);
       const stop = new AbortController();

@@ -107,7 +107,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     const count = (kind: string): number => scheduler.log.filter((line) => line.startsWith(`${kind}: `)).length;
     await eventually(() => assert.equal(count("alarm"), count("alarm-ended")));
     hangs = true;
-    await scheduler.runUntil(/alarm: .* been backed up.* Cause: .* does not answer/).finally(release);
+    await scheduler.runUntil(/alarm: .* Cause: .* did not respond/).finally(release);
   });
 
   it("raises an alarm if it could never read the repository", async () => {
@@ -116,7 +116,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
       if (name.startsWith("snapshots/")) throw new RelightError("STORE_DENIED", "denied");
       return await work();
     });
-    await scheduler.runUntil(/alarm: no backups are made, .*: denied/);
+    await scheduler.runUntil(/alarm: backups have stopped .*: denied/);
   });
 
   it("backs up despite a damaged report, and verifies although retention fails", async () => {
@@ -140,7 +140,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
       return await work();
     });
     await scheduler.runUntil(/backup: backed up/);
-    await scheduler.runUntil(/alarm: the agent cannot store its targets.*Cause: denied/s);
+    await scheduler.runUntil(/alarm: the agent cannot detect overdue backups.*Cause: denied/s);
   });
 
   it("records a drill before it begins, and keeps it within its space", async () => {
@@ -151,7 +151,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
       if (kind === "put") written.push(...(name.match(/drill-\w+$/) ?? []));
       return work();
     });
-    await scheduler.runUntil(/drill: restored 1 stream.*drill failed: the drill of \$G\/HUGE .* only 1.00 MiB/s);
+    await scheduler.runUntil(/drill passed: restored 1 stream.*drill failed: .*\$G\/HUGE.* 1.00 MiB/s);
     assert.deepEqual(written, ["drill-attempts", "drill-restore"]);
     await scheduler.context.view.refresh({ atOnce: true });
     assert.equal(unfinishedDrills(scheduler.context.view.facts).size, 0);
@@ -166,7 +166,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     hooks.status = 500;
     {
       await using first = await prepareScheduler(story, `alarms: {webhook: ${hooks.url}/wrong}`);
-      await first.runUntil(/status 500/);
+      await first.runUntil(/HTTP 500/);
       await eventually(async () => assert.ok((await listReports(story.repository, "alarms")).length > 0));
     }
     hooks.status = 200;

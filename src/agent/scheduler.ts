@@ -139,7 +139,7 @@ export class Scheduler implements AgentWork {
     const attempt = attempts.find(({ failure }) => !failure);
     if (attempt) {
       const { text, hint } = unfinishedFailure(attempt);
-      report("paused", `${text}, so it is tried again later`, hint);
+      report("paused", `${text}; the drill will be retried later`, hint);
     }
     while (!this.#context.signal.aborted) {
       this.tickedAt = this.#context.clock.monotonic();
@@ -168,7 +168,7 @@ export class Scheduler implements AgentWork {
     const stored = view.facts.newest.targets?.content.accounts;
     for (const one of accounts.all) one.name ??= stored?.find(({ label }) => label === one.label)?.name ?? null;
     const request = await post?.openRequest();
-    if (post) await jobs.record("state of the shard", () => post.write(jobs.failures));
+    if (post) await jobs.record("shard status", () => post.write(jobs.failures));
     await this.#whole?.promise();
     if (
       this.#following.wantsBackup(jobs.isRunning("backup")) ||

@@ -1,12 +1,13 @@
 import { isRelightError } from "../errors.ts";
 import { type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
-import { passedText } from "../maintenance/overview/partial-drills.ts";
 import { siteFaults } from "../maintenance/overview/site-alarms.ts";
 import { countText } from "../text/text.ts";
 import { newestTime } from "../time/newest-time.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
+import { drillPassedText } from "./drills.ts";
 import type { JobContext } from "./job-context.ts";
+import { elapsedMs } from "./log-details.ts";
 import { isDue } from "./schedule.ts";
 import type { UpkeepContext } from "./upkeep.ts";
 
@@ -24,8 +25,9 @@ export function isSiteDrillDue({ site, shard, drill }: AgentSettings, facts: Rep
 }
 
 /** Restores the whole site into servers of its own, with keys of its own. Throws what `drillSite` throws. */
-export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "report">): Promise<boolean> {
-  const { repository, settings, tool, signal, report } = context;
+export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "report" | "clock">): Promise<boolean> {
+  const { repository, settings, tool, signal, report, clock } = context;
+  const startedAt = clock.monotonic();
   const { drillSite } = await import("../drill/site/drill-site.ts");
   await reportOf(repository, attemptKind, { attempts: [] });
   try {
@@ -40,16 +42,14 @@ export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "
       maxBytes: settings.drillBytes,
     });
     const [difference] = [...(site?.differences ?? []), ...streams.flatMap(({ differences }) => differences)];
-    const what = `the whole site, with ${countText(streams.length, "stream")},`;
-    const came = passed ? passedText(streams) : `not everything came back: ${difference}`;
-    report("drill", `restored ${what} in a drill in ${Math.ceil(seconds.restore)} s: ${came}`, undefined, {
-      failed: !passed,
-    });
+    const restored = `restored the whole site (${countText(streams.length, "stream")}) in ${Math.ceil(seconds.restore)} s`;
+    const text = passed ? drillPassedText(restored, streams) : `full-site drill failed: ${difference}`;
+    report("drill", text, undefined, { failed: !passed, durationMs: elapsedMs(clock, startedAt) });
     return passed;
   } catch (error) {
     if (!isRelightError(error, "FILE_SYSTEM")) throw error;
-    const hint = "Run it on a larger host: relight drill restore latest --all-accounts";
-    report("warning", `the whole site is not drilled here, only its streams: ${error.message}`, hint);
+    const hint = "Run the full-site drill on a host with more disk space: relight drill restore latest --all-accounts";
+    report("warning", `skipped the full-site drill (streams are still drilled individually): ${error.message}`, hint);
     return true;
   }
 }

@@ -28,9 +28,10 @@ export const isRefusal = (error: RelightError): boolean =>
 
 const hints = {
   refused:
-    "Give the agent a way in, with `signing keys`, a `credentials command` or a user. With an auth callout, it needs a user that the callout puts into the account. Or list the account under `exclude`. Try it with: relight agent --check",
-  silent: "Check its servers, and their connection to the others: relight agent --check",
-  system: "Correct `system creds` or `system context`. Try it with: relight agent --check",
+    "Configure `signing_keys`, `credentials_command` or a NATS user for the account, or add the account to `exclude`. With auth callout, use a user that the callout maps to the account. Then run: relight agent --check",
+  silent:
+    "Check that the affected servers are running and connected to the other servers. Then run: relight agent --check",
+  system: "Fix `system_creds` or `system_context` in the configuration file. Then run: relight agent --check",
 };
 
 /** The faults after a backup. One that was known before keeps its words and its time. Pure. */

@@ -114,7 +114,7 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     const { message = "", hint } = this.#failure ?? {};
     // With all accounts, the backup says it.
     if (!this.#isWhole && message !== "" && message !== this.#said) {
-      report("warning", `cannot see whether other accounts have streams: ${message}`, hint);
+      report("warning", `failed to check other accounts for streams: ${message}`, hint);
     }
     this.#said = message;
     if (this.#failure || this.#survey === undefined) return;
@@ -157,7 +157,7 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
         view.facts.streams.filter((one) => one.vanishedAt === null && isCovered(one)),
       ),
     ]);
-    const what = accounts.all.length > 0 ? "new accounts" : "accounts";
+    const what = accounts.all.length > 0 ? "discovered new accounts" : "discovered accounts";
     const added = await accounts.follow(this.#access as SiteAccess, wanted);
     const names = added.map((account) => site.names.nameOf(account)).sort();
     if (names.length > 0) report("settings", `${what}: ${shortNameList(names)}`);

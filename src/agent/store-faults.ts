@@ -40,8 +40,8 @@ export async function* storeFaults(context: Context, store: Store, needsKey = fa
 }
 
 export const silentStore = ({ address }: Store): RelightError =>
-  new RelightError("TIMEOUT", `${address} does not answer`, {
-    hint: "Check that the store runs, and that this host can reach it.",
+  new RelightError("TIMEOUT", `${address} did not respond`, {
+    hint: "Check that the storage backend is running and reachable from this host.",
   });
 
 function lastingFault(store: Store, error: RelightError | undefined): RelightError | undefined {

@@ -32,8 +32,8 @@ describe("the upkeep of a repository", () => {
     assert.match((await verify(await context("100%"))).text, /1 object damaged/);
     assert.match((await verify(await context("0%"))).text, /1 object damaged/);
     writeFileSync(path, whole);
-    assert.match((await verify(await context("0%"))).text, /nothing is wrong/);
-    assert.match((await retain(await context("0%"))).text, /deleted 0 snapshots and kept 1/);
+    assert.equal((await verify(await context("0%"))).failed, false);
+    assert.match((await retain(await context("0%"))).text, /deleted 0 snapshots, kept 1/);
     const { newest } = await new FactReader(repository).read();
     assert.deepEqual([newest.verification?.content.damages, newest.retention?.content.kept], [[], 1]);
   });

@@ -3,6 +3,7 @@ import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
 import { isShardKind } from "../maintenance/overview/shard-facts.ts";
 import { describeLogRest } from "../maintenance/retention/describe-log-rest.ts";
+import { withoutContradictions } from "../maintenance/retention/lasting-log-rest.ts";
 import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
 import { deleteLeftLeases } from "../repository/leases/lease-objects.ts";
 import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
@@ -34,6 +35,8 @@ export interface UpkeepResult {
   readonly text: string;
   /** It has found something wrong. */
   readonly failed: boolean;
+  /** Of retention: the bytes that it has freed. */
+  readonly bytes?: number | undefined;
   /** Of a verification: why it cannot tell whether a lifecycle rule will delete the repository. */
   readonly rulesHiddenBecause?: string | undefined;
 }
@@ -45,7 +48,7 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
   const verified = await verifyAndReport(repository, { share, signal, mustReport: true });
   const { snapshots, packs, read, lifecycle } = verified;
   const found = [findingsText(verified), lifecycle?.expiry?.text].filter(Boolean).join("; ");
-  const text = `verified ${countText(snapshots, "snapshot")} and ${countText(packs, "pack")}, read ${read} of them: ${found || "nothing is wrong"}`;
+  const text = `verified ${countText(snapshots, "snapshot")} and ${countText(packs, "pack")} (${groupDigits(read)} read): ${found || "no errors found"}`;
   return { text, failed: found !== "", rulesHiddenBecause: lifecycle?.hiddenBecause };
 }
 
@@ -62,9 +65,9 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
   }
   await reportOf(repository, "retention", retention);
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
-  const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB${details}`;
+  const text = `retention deleted ${countText(forgotten, "snapshot")}, kept ${groupDigits(kept)} and freed ${formatBytes(freedBytes)}${details}`;
   const ofLocks = lockFailure?.text ?? lockWarning;
-  return { text: ofLocks ? `${text}; ${ofLocks}` : text, failed: lockFailure !== undefined };
+  return { text: ofLocks ? `${text}; ${ofLocks}` : text, failed: lockFailure !== undefined, bytes: freedBytes };
 }
 
 type ThinningResult = AgentReports["retention"] & {
@@ -83,7 +86,9 @@ export async function thinOut(
   if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0, details: "" };
   const { snapshots: decisions, streams, log } = await forgetBackups(repository, policy, { maxRewriteBytes });
   // Recent changes are there on every ordinary day.
-  const logRest = describeLogRest({ ...log, left: log.left.filter(({ reason }) => reason !== "recent") });
+  const logRest = describeLogRest(
+    withoutContradictions({ ...log, left: log.left.filter(({ reason }) => reason !== "recent") }),
+  );
   signal.throwIfAborted();
   const { deleted, trimmed, lockFailure, lockWarning } = await pruneRepository(repository, { maxRewriteBytes });
   signal.throwIfAborted();
@@ -103,7 +108,7 @@ export async function thinOut(
 
 function describeBacklog(trimmed: TrimResult | undefined): string {
   if (!trimmed?.deferred.packs) return "";
-  return `; ${formatBytes(trimmed.deferred.bytes)} of unused data is left for a later run (if this grows, raise \`max repack size\`)`;
+  return `; ${formatBytes(trimmed.deferred.bytes)} of unused data remains for a later run (increase \`max_repack_size\` if this keeps growing)`;
 }
 
 function describeRemovals(streams: RetentionPlan["streams"]): string {

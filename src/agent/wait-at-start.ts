@@ -3,6 +3,7 @@ import type { Store } from "../repository/store/store.ts";
 import type { PreparedPage } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { waitingMetrics } from "./http/metrics.ts";
+import type { ProcessMetrics } from "./http/process-metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
 import type { AgentContext, Report } from "./job-context.ts";
 import type { StartAlarm } from "./notifications/start-alarm.ts";
@@ -12,6 +13,7 @@ interface Start {
   readonly listen: AgentSettings["listen"];
   readonly page: PreparedPage;
   readonly report: Report;
+  readonly processMetrics: ProcessMetrics;
   /** The file names a key, so the agent also waits while the repository is an unencrypted one. */
   readonly needsKey: boolean;
   /** Called once the agent listens. */
@@ -35,12 +37,13 @@ export async function waitAtStart(context: AgentContext, store: Store, start: St
   await using server = await serveStatus(listen, {
     tls: page.tls,
     others: waiting.handle,
-    metrics: waitingMetrics,
+    metrics: () => waitingMetrics(start.processMetrics),
     health: () => ({ fault: undefined, troubles: [] }),
-    readiness: () => "the repository cannot be read",
+    readiness: () => "cannot read the repository",
   });
   const alarm = alarmAt(server.port);
-  const tell = (): void => report("trouble", `the agent waits for its repository: ${fault.message}`, fault.hint);
+  const tell = (): void =>
+    report("trouble", `waiting for the repository to become available: ${fault.message}`, fault.hint);
   tell();
   for await (const next of faults) {
     const isNew = next.message !== fault.message;

@@ -1,9 +1,10 @@
 import type { AgentHost } from "../agent/agent-host.ts";
 import { openWhole, storeOf } from "./options/repository-options.ts";
-import { tool } from "./version.ts";
+import { builtVersion, tool } from "./version.ts";
 
 export const agentHost: AgentHost = {
   tool,
+  version: builtVersion,
   hasKeyInEnvironment: Boolean(process.env.RELIGHT_PASSWORD),
   openStore: storeOf,
   openRepository: (settings, wrap) => openWhole(settings, { wrap, isForBackups: true }),

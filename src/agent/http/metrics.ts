@@ -1,12 +1,14 @@
-import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import type { Alarm } from "../../maintenance/overview/alarm.ts";
 import { copyReport } from "../../maintenance/overview/facts.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
 import { replicaChecks } from "../../maintenance/overview/replica-checks.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import { visibleText } from "../../text/visible-text.ts";
-import type { JobName } from "../job-context.ts";
+import { severityOf } from "../notifications/messages.ts";
 import type { RepositoryView } from "../repository-view.ts";
+import { ProcessMetrics } from "./process-metrics.ts";
 
 export interface MetricsSource {
   readonly view: RepositoryView;
@@ -16,22 +18,23 @@ export interface MetricsSource {
   readonly isPaused: () => boolean;
 }
 
-const workingHelp = "1 for the agent that does the work, 0 for one that stands by";
+const workingHelp = "1 if the agent is active, 0 on standby";
 
 /** All that an agent can say before it has opened its repository. */
-export async function waitingMetrics(): Promise<{ readonly type: string; readonly text: string }> {
-  const registry = new Registry();
+export async function waitingMetrics(
+  processMetrics: ProcessMetrics,
+): Promise<{ readonly type: string; readonly text: string }> {
+  const registry = Registry.merge([processMetrics.registry]);
   new Gauge({ name: "relight_agent_working", help: workingHelp, registers: [registry] }).set(0);
   return { type: registry.contentType, text: await registry.metrics() };
 }
 
 /** The agent's numbers for Prometheus. Those of streams are computed when they are asked for. */
 export class Metrics {
-  readonly registry = new Registry();
-  readonly #jobs: Counter<"kind" | "result">;
-  readonly #seconds: Gauge<"kind">;
+  readonly registry: Registry;
 
-  constructor({ view, isWorking, isPaused }: MetricsSource) {
+  constructor({ view, isWorking, isPaused }: MetricsSource, processMetrics = new ProcessMetrics()) {
+    this.registry = Registry.merge([processMetrics.registry]);
     const registers = [this.registry];
     const gauge = <Label extends string>(
       name: string,
@@ -53,11 +56,11 @@ export class Metrics {
     gauge("agent_working", workingHelp, [], (one) => {
       one.set(isWorking() ? 1 : 0);
     });
-    gauge("backups_paused", "1 while backups wait for a cluster in trouble", [], (one) => one.set(isPaused() ? 1 : 0));
-    gauge("shard_running", "1 for each shard whose agent runs, 0 for the others", ["shard"], (one) => {
+    gauge("backups_paused", "1 while an unhealthy cluster delays backups", [], (one) => one.set(isPaused() ? 1 : 0));
+    gauge("shard_running", "1 if the shard's agent is running", ["shard"], (one) => {
       for (const shard of view.facts.shards ?? []) one.set({ shard: shardText(shard) }, shard.isRunning ? 1 : 0);
     });
-    gauge("account_info", "The name of each account whose label is a key", ["account", "name"], (one) => {
+    gauge("account_info", "Maps an account's public key to its name", ["account", "name"], (one) => {
       for (const account of new Set(view.overview.streams.map((row) => row.account))) {
         const name = view.facts.site?.names.nameOf(account) ?? account;
         if (name !== account) one.set({ account: visibleText(account), name: visibleText(name) }, 1);
@@ -72,59 +75,59 @@ export class Metrics {
         }
       });
     };
-    streamGauge("stream_loss_seconds", "Messages of this time would be lost now", ({ lossMs }) => lossMs / 1_000);
-    streamGauge("stream_loss_target_seconds", "What may be lost at most", ({ target }) => target.loseAtMostMs / 1_000);
+    streamGauge("stream_loss_seconds", "Seconds since the latest recovery point", ({ lossMs }) => lossMs / 1_000);
+    streamGauge("stream_loss_target_seconds", "Configured RPO", ({ target }) => target.loseAtMostMs / 1_000);
     streamGauge(
       "stream_restore_seconds",
-      "Duration of a restore, as the last drill has shown or estimated",
+      "Restore duration measured or estimated by the last drill",
       ({ restoreMs }) => {
         return restoreMs === null ? null : restoreMs / 1_000;
       },
     );
     streamGauge(
       "stream_restore_estimated",
-      "1 if the last drill restored only the newest part, so that the duration is an estimate",
+      "1 if the restore duration is estimated from a partial drill",
       ({ restoreMs, isPartlyDrilled }) => (restoreMs === null ? null : Number(isPartlyDrilled ?? false)),
     );
     streamGauge(
       "stream_proven_timestamp_seconds",
-      "When a drill last restored the stream, or its newest part",
+      "Time of the last successful drill, full or partial",
       ({ provenAt }) => {
         return provenAt === null ? null : Date.parse(provenAt) / 1_000;
       },
     );
     streamGauge(
       "stream_compared_timestamp_seconds",
-      "When the backup was last compared in full with the server",
+      "Time of the backup's last full comparison with the server",
       (row) => {
         return row.comparedAt === null ? null : Date.parse(row.comparedAt) / 1_000;
       },
     );
-    gauge("stream_unreleased_losses", "Losses of data that nobody has released", ofStream, (one) => {
+    gauge("stream_unreleased_losses", "Unresolved data loss events", ofStream, (one) => {
       for (const loss of coveredLosses(view.facts, view.overview)) one.set(labelsOf(loss), loss.backups.length);
     });
     gauge(
       "stream_replicas_verified_timestamp_seconds",
-      "When all replicas were last read to their end, and were equal",
+      "Time of the last successful replica verification",
       ofStream,
       (one) => {
         for (const check of replicaChecks(view.facts))
           if (check.verifiedAt) one.set(labelsOf(check), Date.parse(check.verifiedAt) / 1_000);
       },
     );
-    gauge("stream_damaged_replicas", "Replicas in which `verify replicas` has found damage", ofStream, (one) => {
+    gauge("stream_damaged_replicas", "Damaged replicas found by `verify_replicas`", ofStream, (one) => {
       for (const check of replicaChecks(view.facts)) one.set(labelsOf(check), check.damage?.servers.length ?? 0);
     });
-    gauge("streams_without_backup", "Streams that wait for their first backup", [], (one) => {
+    gauge("streams_without_backup", "Streams with no backup yet", [], (one) => {
       one.set(streamsWithoutBackup(view.facts).length);
     });
-    gauge("verified_timestamp_seconds", "When the repository was last verified", [], (one) => {
+    gauge("verified_timestamp_seconds", "Time of the last repository verification", [], (one) => {
       const { verifiedAt } = view.overview;
       // Without labels, a gauge begins with 0.
       if (verifiedAt === null) one.remove();
       else one.set(Date.parse(verifiedAt) / 1_000);
     });
-    gauge("copy_age_seconds", "Age of the newest backup in a further repository", ["copy"], (one) => {
+    gauge("copy_age_seconds", "Age of the latest backup in an off-site copy", ["copy"], (one) => {
       const { newest } = view.facts;
       for (const copy of newest.targets?.content.copies ?? []) {
         const { newestAt } = copyReport(newest, copy);
@@ -132,28 +135,32 @@ export class Metrics {
           one.set({ copy: visibleText(copy.name) }, (view.now.getTime() - Date.parse(newestAt)) / 1_000);
       }
     });
-    gauge("alarms", "Alarms that last", ["kind"], (one) => {
+    gauge("repository_size_bytes", "Size of this site's backup data, measured hourly", [], (size) => {
+      if (view.storedBytes === undefined) size.remove();
+      else size.set(view.storedBytes);
+    });
+    // Released alert rules fire whenever a series exists, so kinds without an alarm must stay absent instead of 0.
+    gauge("alarms", "Active alarms by kind", ["kind"], (one) => {
       for (const { kind } of view.alarms) one.inc({ kind });
     });
-    this.#jobs = new Counter({
-      name: "relight_jobs_total",
-      help: "Backups, verifications, retentions, drills and copies",
-      registers,
-      // Not "job", which Prometheus has for itself.
-      labelNames: ["kind", "result"],
-    });
-    this.#seconds = new Gauge({
-      name: "relight_job_seconds",
-      help: "How long the last one took",
-      registers,
-      labelNames: ["kind"],
+    gauge("alarm_info", "1 for each active alarm", alarmLabelNames, (info) => {
+      for (const alarm of view.alarms) info.set(alarmLabels(alarm), 1);
     });
   }
+}
 
-  done(job: JobName, seconds: number, ok: boolean): void {
-    this.#jobs.inc({ kind: job, result: ok ? "ok" : "failed" });
-    this.#seconds.set({ kind: job }, seconds);
-  }
+const alarmLabelNames = ["kind", "code", "severity", "account", "account_name", "stream"] as const;
+
+/** Prometheus treats an empty label as absent. */
+function alarmLabels(alarm: Alarm): Record<(typeof alarmLabelNames)[number], string> {
+  return {
+    kind: alarm.kind,
+    code: alarm.code ?? "",
+    severity: severityOf(alarm),
+    account: visibleText(alarm.account ?? ""),
+    account_name: visibleText(alarm.accountName ?? alarm.account ?? ""),
+    stream: visibleText(alarm.stream ?? ""),
+  };
 }
 
 /** prom-client escapes only quotes, backslashes and line breaks. */

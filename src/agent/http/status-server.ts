@@ -39,5 +39,5 @@ export async function serveStatus(
       response.writeHead(200, { "content-type": type }).end(text);
     } else others(request, response);
   };
-  return await listen(answer, { host, port, tls, hint: "Choose another port with `listen` in the configuration." });
+  return await listen(answer, { host, port, tls, hint: "Set `listen` to a different port in the configuration file." });
 }

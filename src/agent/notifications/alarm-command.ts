@@ -45,7 +45,7 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
   const fail = (text: string, exitCode?: number | string | null): void =>
     reject(
       new RelightError("CONNECT_FAILED", text, {
-        hint: "Run it by hand as the agent's user, in the directory of the agent's file.",
+        hint: "Test the alarm command manually as the agent's user, from the directory of the configuration file.",
         context: { exitCode },
       }),
     );
@@ -58,7 +58,7 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
     stdio: ["pipe", "ignore", "ignore"],
   });
   const cancel = systemClock.after(withinMs, () => {
-    fail(`it did not end within ${withinMs / 1_000} s`);
+    fail(`timed out after ${withinMs / 1_000} s`);
     try {
       if (!detached) spawn("taskkill", ["/pid", String(child.pid), "/t", "/f"]).on("error", () => child.kill());
       else if (child.pid) process.kill(-child.pid, "SIGKILL");
@@ -66,10 +66,10 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
       // It has just ended.
     }
   });
-  child.on("error", ({ code }: NodeJS.ErrnoException) => fail(`it cannot be started in ${cwd}: ${code}`, code));
+  child.on("error", ({ code }: NodeJS.ErrnoException) => fail(`cannot start the command in ${cwd}: ${code}`, code));
   child.on("exit", (code, signal) => {
     if (code === 0) resolve();
-    else fail(isNotFound(code) ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`, code);
+    else fail(isNotFound(code) ? "command not found" : `command failed with ${signal ?? `exit code ${code}`}`, code);
   });
   // A program need not read its input.
   child.stdin?.on("error", () => {}).end(input);

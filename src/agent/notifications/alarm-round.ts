@@ -151,9 +151,9 @@ export class AlarmRound {
     const { trouble, failures } = view;
     const failure = trouble ? failureOf(trouble) : failures?.backup;
     const words = failure
-      ? causedBy("no backups are made, because the repository cannot be used", failure)
+      ? causedBy("backups have stopped because the repository is unavailable", failure)
       : overdue(
-          "the agent cannot store its targets, so it would not notice a late backup",
+          "the agent cannot detect overdue backups because it failed to save its RPO settings to the repository",
           failures?.reports,
           failures ?? {},
         );
@@ -167,6 +167,6 @@ const unencryptedAlarm = (address: string): Alarm => ({
   account: null,
   stream: null,
   until: null,
-  text: `${address} is not encrypted, although RELIGHT_PASSWORD gives a key: whoever reads it sees the messages`,
-  hint: "Find out whether somebody has replaced the repository. If it is meant to be unencrypted, start the agent without that variable.",
+  text: `repository ${address} is not encrypted, although RELIGHT_PASSWORD is set. Anyone with access to it can read the messages`,
+  hint: "Check whether the repository was replaced. If it is intentionally unencrypted, restart the agent without RELIGHT_PASSWORD.",
 });

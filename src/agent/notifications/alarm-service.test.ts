@@ -79,7 +79,7 @@ describe("the delivery of alarms", () => {
       const began = Array.from({ length: 99 }, (_, index) => ({ ...alarm(long), hint: `${index}${long}` }));
       const { text } = slackMessage({ began, ended: began }, { ...origin, installation: long }) as { text: string };
       assert.ok(text.length < 4_000);
-      assert.match(text, /^:red_circle:.*\nand \d+ more\n/s);
+      assert.match(text, /^:red_circle:.*\n\d+ more alarms not shown\n/s);
     }
   });
 

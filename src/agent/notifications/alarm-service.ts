@@ -8,9 +8,10 @@ import {
 } from "../../maintenance/overview/alarm.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Report } from "../job-context.ts";
+import { streamDetails } from "../log-details.ts";
 import { alarmsInMessage, type Channel } from "./channels.ts";
 import { foldIncidents } from "./fold-alarms.ts";
-import { shortForm } from "./messages.ts";
+import { severityOf, shortForm } from "./messages.ts";
 
 interface Queue {
   readonly channel: Channel;
@@ -79,8 +80,11 @@ export class AlarmService {
   /** Logs and sends what has changed. Without a change, it does the same as `repeat`. */
   announce(changes: AlarmChanges): void {
     const { began, ended } = foldIncidents(changes);
-    for (const { text, hint } of began) this.#report("alarm", text, hint);
-    for (const alarm of ended) this.#report("alarm-ended", overText(alarm));
+    for (const alarm of began) {
+      const level = severityOf(alarm) === "critical" ? "error" : "warn";
+      this.#report("alarm", alarm.text, alarm.hint, { ...streamDetails(alarm), level });
+    }
+    for (const alarm of ended) this.#report("alarm-ended", overText(alarm), undefined, streamDetails(alarm));
     if (hasNews(changes)) this.#tell(changes);
     else this.repeat(changes);
   }
@@ -127,18 +131,21 @@ export class AlarmService {
       while (waiting.length > 0) {
         const passed = waiting.splice(0, waiting.indexOf(await this.#sendFirstAccepted(queue)) + 1).slice(0, -1);
         if (passed.some(hasNews))
-          this.#report("trouble", `${channel.name} accepts later alarms, and will not get those that it has refused`);
+          this.#report(
+            "trouble",
+            `dropped notifications that ${channel.name} repeatedly rejected; newer notifications were delivered`,
+          );
         queue.sentAt = this.#now();
       }
-      if (queue.failure) this.#report("delivered", `${channel.name} has now got the alarms that it had missed`);
+      if (queue.failure) this.#report("delivered", `delivered the pending notifications to ${channel.name}`);
       queue.failure = undefined;
     } catch (error) {
       const { message, hint } = asRelightError(error);
       if (queue.failure?.text !== message) {
         this.#report(
           "trouble",
-          `${channel.name} was not told of an alarm: ${message}`,
-          `${hint} The agent keeps trying.`,
+          `failed to notify ${channel.name}: ${message}`,
+          `${hint} The agent will keep retrying.`,
         );
       }
       queue.failure = { at: this.#now(), text: message };
@@ -169,7 +176,7 @@ export class AlarmService {
       refusals.set(news, count);
       if (count < mostRefusals) throw error;
       await channel.send(shortForm(sent));
-      this.#report("warning", `${channel.name} refuses an alarm, and has got a short form of it`);
+      this.#report("warning", `${channel.name} rejected a notification; sent a shortened version instead`);
     }
   }
 

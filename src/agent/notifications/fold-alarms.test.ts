@@ -24,7 +24,7 @@ it("tells one alarm for accounts that became unreadable together, and its end wi
   const many = Array.from({ length: 200 }, (_, index) => `T${index}`);
   const { began } = tell(...many);
   assert.equal(began.length, 1);
-  assert.match(began[0]?.text ?? "", /^200 accounts \(T0, .*\) cannot be read.* Cause: no key$/);
+  assert.match(began[0]?.text ?? "", / 200 accounts \(T0, .*\)\. Cause: no key$/);
   const [id] = began.map((one) => one.id);
 
   const later = tell("T7", "NEW");

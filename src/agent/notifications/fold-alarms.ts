@@ -54,18 +54,19 @@ function fold(
   };
 }
 
-type Words = Pick<RaisedAlarm, "text" | "cause" | "hint" | "incident">;
+type Words = Pick<RaisedAlarm, "text" | "cause" | "hint" | "incident" | "code">;
 
-const ofIncident = ([{ toldAs, text, hint, incident }]: Group): Words => ({
-  text: toldAs?.text ?? text,
-  hint,
-  incident,
-});
+function ofIncident(group: Group): Words {
+  const [{ toldAs, text, hint, incident }] = group;
+  // The code determines the severity.
+  const isTailRestore = group.every(({ code }) => code === "tail");
+  return { text: toldAs?.text ?? text, hint, incident, ...(isTailRestore && { code: "tail" }) };
+}
 
 function ofAccounts(group: Group): Words {
   const [{ hint, cause = "" }] = group;
   const names = group.map(({ account, accountName }) => accountName ?? account ?? "").sort();
-  const wrong = `${countText(names.length, "account")} (${shortNameList(names)}) cannot be read, so their streams are not backed up`;
-  const text = group.every((one) => one.cause === cause) ? cause : `${cause}, and others that the web UI shows`;
+  const wrong = `cannot access or back up ${countText(names.length, "account")} (${shortNameList(names)})`;
+  const text = group.every((one) => one.cause === cause) ? cause : `${cause} (see the web UI for other causes)`;
   return causedBy(wrong, { text, hint });
 }

@@ -38,12 +38,13 @@ export const lesser: readonly AlarmKind[] = [
   "no-retention",
 ];
 
-const severityOf = ({ kind }: SentAlarm): "warning" | "critical" =>
-  lesser.some((one) => one === kind) ? "warning" : "critical";
+/** A tail restore is the operator's own choice, so it pages nobody. */
+export const severityOf = ({ kind, code }: Pick<SentAlarm, "kind" | "code">): "warning" | "critical" =>
+  code === "tail" || lesser.some((one) => one === kind) ? "warning" : "critical";
 
 /** Longer messages are cut by Slack, and read by nobody. The sizes are characters, and leave room for the last lines. */
 const most = { alarms: 20, all: 3_000, text: 1_200, hint: 1_600, name: 200 };
-const askStatus = "See what to do in the web UI, or with `relight status`.";
+const askStatus = "For next steps, open the web UI or run `relight status`.";
 
 /** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. It is under 4,000 characters. */
 export function slackMessage({ began, ended }: SentNews, { installation, host, page }: AlarmOrigin): object {
@@ -51,7 +52,7 @@ export function slackMessage({ began, ended }: SentNews, { installation, host, p
   const all = [...urgentFirst(began), ...ended];
   const lineOf = (alarm: SentAlarm, index: number, shown: readonly SentAlarm[]): string => {
     if (index >= began.length)
-      return `:white_check_mark: ${within(overText(alarm), most.text)} (raised ${timeText(alarm.since)})`;
+      return `:white_check_mark: ${within(overText(alarm), most.text)} (started ${timeText(alarm.since)})`;
     const mark = severityOf(alarm) === "critical" ? ":red_circle:" : ":warning:";
     const isHintNext = index + 1 < began.length && shown[index + 1]?.hint === alarm.hint;
     // A command that is cut would do something else.
@@ -62,8 +63,8 @@ export function slackMessage({ began, ended }: SentNews, { installation, host, p
   while (lines.join("\n").length > most.all) lines = all.slice(0, lines.length - 1).map(lineOf);
   const more = all.length - lines.length;
   const [who, where, link] = [installation, host, page].map((text) => within(text, most.name));
-  const from = `From Relight (${who}) on ${where}: <${link}|open the web UI>`;
-  return { text: [...lines, ...(more > 0 ? [`and ${more} more`] : []), from].join("\n") };
+  const from = `Sent by Relight (${who}) on ${where}: <${link}|Open the web UI>`;
+  return { text: [...lines, ...(more > 0 ? [`${countText(more, "more alarm")} not shown`] : []), from].join("\n") };
 }
 
 const urgentFirst = (alarms: readonly SentAlarm[]): readonly SentAlarm[] =>
@@ -79,9 +80,9 @@ export function shortForm({ began, ended }: SentNews): SentNews {
   const short = (alarms: readonly SentAlarm[]): readonly SentAlarm[] =>
     urgentFirst(alarms)
       .slice(0, 1)
-      .map(({ id, kind, since, until }) => {
-        const text = `${countText(alarms.length, "alarm")} (${kind}), whose full text this receiver has refused`;
-        return { id, kind, since, until, text, hint: askStatus, account: null, stream: null };
+      .map(({ id, kind, code, since, until }) => {
+        const text = `${countText(alarms.length, "alarm")} (${kind}); details omitted because this channel rejected the full notification`;
+        return { id, kind, ...(code && { code }), since, until, text, hint: askStatus, account: null, stream: null };
       });
   return { began: short(began), ended: short(ended) };
 }

@@ -40,7 +40,7 @@ async function follow(receiver: Receiver, call: Call & { readonly signal: AbortS
     const answer = await exchange(url, { method, headers: all, body, signal }).catch((error: unknown) => {
       if (isRelightError(error)) throw error;
       throw new RelightError("CONNECT_FAILED", reasonOf(signal.aborted ? signal.reason : error), {
-        hint: "Check the address, and that this host can reach it.",
+        hint: "Check that the URL is correct and reachable from this host.",
       });
     });
     const { status } = answer;
@@ -75,31 +75,34 @@ export const wordIn = ({ reason }: Answer): string | undefined => /^[a-z]+(?:_[a
 function refusal(answer: Answer, redirect: URL | null): RelightError {
   const [{ status }, word] = [answer, wordIn(answer)];
   const refused = (meaning: string, hint: string): RelightError =>
-    new RelightError("CONNECT_FAILED", `status ${status}${word ? ` (${word})` : ""}${meaning}`, {
+    new RelightError("CONNECT_FAILED", `HTTP ${status}${word ? ` (${word})` : ""}${meaning}`, {
       hint,
       context: { status },
     });
   if (redirect) {
-    const hint = "Correct the address: it has moved or is wrong, or a login page is in the way.";
-    return refused(`, a redirect to ${redirect.protocol}//${redirect.host}`, hint);
+    const hint = "Check the URL. The endpoint may have moved, or may be behind a login page.";
+    return refused(`, redirected to ${redirect.protocol}//${redirect.host}`, hint);
   }
   if (status === 401 || status === 403) {
-    return refused(", access is refused", "Check the receiver's `user` and `password`, `token` or `headers`.");
+    return refused(
+      ", access denied",
+      "Check the credentials configured for this URL: `user` and `password`, `token` or `headers`.",
+    );
   }
-  if (status === 404 || status === 410) return refused(", the address is unknown there", "Correct the address.");
-  return refused("", "Check the address, and read the receiver's log.");
+  if (status === 404 || status === 410) return refused(", not found", "Check the URL in the configuration file.");
+  return refused("", "Check the URL and the logs of the receiving service.");
 }
 
 function reasonOf(error: unknown): string {
   const { name, message, code } = error as NodeJS.ErrnoException;
-  return name === "TimeoutError" ? `no answer within ${answerMs / 1_000} s` : message.trim() || String(code);
+  return name === "TimeoutError" ? `no response within ${answerMs / 1_000} s` : message.trim() || String(code);
 }
 
 /** Resolves when the server has accepted the message. Throws PERMISSION_DENIED, and what the connection throws. */
 export async function publishAlarms(connection: NatsConnection, subject: string, message: string): Promise<void> {
   if (Buffer.byteLength(message) > (connection.info?.max_payload ?? Number.POSITIVE_INFINITY)) {
-    const options = { hint: "Raise it in the server's configuration.", context: { isTooLarge: true } };
-    throw new RelightError("CONNECT_FAILED", "the message is larger than max_payload", options);
+    const options = { hint: "Increase max_payload in the NATS server configuration.", context: { isTooLarge: true } };
+    throw new RelightError("CONNECT_FAILED", "the notification exceeds the server's max_payload", options);
   }
   const refused = new Set<string>();
   const listening = onRefusedPublish(connection, (one) => refused.add(one));

@@ -46,7 +46,7 @@ const alarmOf = (error: RelightError, shard: Shard | undefined): Alarm => ({
   stream: null,
   until: null,
   ...causedBy(
-    `${shard ? `shard ${shardText(shard)}` : "the agent"} makes no backups, because it cannot use the repository`,
+    `${shard ? `shard ${shardText(shard)}` : "the agent"} cannot start backups because the repository is unavailable`,
     failureOf(error),
   ),
 });

@@ -14,7 +14,7 @@ import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
-import { checkLabel, printTried, triedJson } from "../output/tried-lines.ts";
+import { printTried, triedJson } from "../output/tried-lines.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 
 interface AgentFlags extends ShardFlags {
@@ -26,10 +26,9 @@ interface AgentFlags extends ShardFlags {
 const usualFile = "relight.yaml";
 
 const configOption = (): Option =>
-  flagOption(
-    "agentConfig",
-    "configuration file (default: relight.yaml in the current directory or ~/.config/relight)",
-  ).env("RELIGHT_CONFIG");
+  flagOption("agentConfig", "the configuration (default: relight.yaml, here or in ~/.config/relight)").env(
+    "RELIGHT_CONFIG",
+  );
 
 /** The flags with the file that they mean. It says so if that is the one of `relight setup`. */
 function flagsOf(command: Command): AgentFlags {
@@ -37,22 +36,22 @@ function flagsOf(command: Command): AgentFlags {
     Omit<AgentFlags, "config"> & { agentConfig?: string }
   >();
   const found = named || existsSync(usualFile) ? undefined : foundConfiguration();
-  if (found && !flags.json) printMessage(`relight: using configuration file ${found}\n`);
+  if (found && !flags.json) printMessage(`relight: from ${found}\n`);
   return { ...flags, config: named || found || usualFile };
 }
 
 export function registerAgent(parent: Command): void {
   const command = parent
     .command("agent")
-    .summary("run scheduled backups, verification and monitoring")
+    .summary("keep accounts backed up, verified and watched")
     .description(
-      "Runs the backup agent, which backs up streams on a schedule, verifies the repository, applies retention rules and sends\n" +
-        "alarm notifications. The agent requires a configuration file with a NATS connection and a repository: see `relight agent example`.",
+      "Backs up the streams of accounts into a repository, again and again, verifies the repository, deletes what is too old, and\n" +
+        "tells when something is wrong. All that it needs is a file with an account and a repository: see `relight agent example`.",
     )
     .addOption(configOption())
     .addOption(shardOption("back up, follow and drill"))
     .addOption(flagOption("check"))
-    .addOption(jsonOption("print one JSON line per event (schema: agent-events)"))
+    .addOption(jsonOption("JSON lines, one for each event: schemas/agent-events.json"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -60,8 +59,8 @@ export function registerAgent(parent: Command): void {
         "  relight agent --agent-config relight.yaml --check\n" +
         "  relight agent --agent-config relight.yaml\n" +
         "  relight agent --agent-config relight.yaml --shard 0/4\n" +
-        "\nThe agent runs until Ctrl-C or SIGTERM, and reloads its configuration on SIGHUP. Multiple agents can share a repository.\n" +
-        "One agent per shard is active, and the rest are on standby.\n",
+        "\nIt runs until Ctrl-C or SIGTERM, and reads its configuration again at SIGHUP. Several agents may run on one repository: one\n" +
+        "works for each shard, and the others stand by.\n",
     );
   command.action(async () => {
     const flags = flagsOf(command);
@@ -77,13 +76,13 @@ export function registerAgent(parent: Command): void {
   });
   command
     .command("test-alarm")
-    .summary("send a test alarm to all notification channels")
+    .summary("send a real alarm to every receiver")
     .description(
-      "Sends a test alarm to every configured notification channel and reports the results. This is a real notification that can page\n" +
-        "on-call staff. No repository or running agent is required.",
+      "Sends an alarm that says it is a test to every receiver in the configuration, and prints which ones have accepted it. Whoever\n" +
+        "is on call gets it. It needs no repository and no running agent.",
     )
     .addOption(configOption())
-    .addOption(jsonOption("print the result as JSON (schema: agent-events)"))
+    .addOption(jsonOption("one JSON document on stdout: schemas/agent-events.json"))
     .addHelpText("after", "\nExamples:\n  relight agent test-alarm --agent-config relight.yaml\n")
     .action(async (_: unknown, test: Command) => {
       // `agent` has the same flags, and takes them wherever they stand.
@@ -92,9 +91,9 @@ export function registerAgent(parent: Command): void {
     });
   command
     .command("example")
-    .description("Prints an example configuration file that documents every key.")
+    .description("Prints a configuration with all keys, each with its default or an example and an explanation.")
     .addHelpText("after", "\nExamples:\n  relight agent example > relight.yaml\n")
-    .summary("print an example configuration file")
+    .summary("print a configuration with all keys explained")
     .action(async () => {
       const { exampleFile } = await import("../../agent/configuration/example-file.ts");
       process.stdout.write(exampleFile());
@@ -160,7 +159,7 @@ async function testAlarm({ signal, clock }: Context, config: string): Promise<Tr
 
 const trialsRenderer: Renderer<Trials, Understanding> = {
   eventText({ understood, warnings }) {
-    for (const { what, text } of understood) printText(`ok      ${checkLabel(what)}: ${text}\n`);
+    for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
     for (const warning of warnings) printText(`NOTE    ${warning}\n`);
   },
   text({ tried }) {
