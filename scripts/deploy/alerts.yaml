@@ -25,8 +25,9 @@ tests:
         exp_alerts:
           - exp_labels: { job: nats, severity: critical }
             exp_annotations: &nobody
-              summary: No Relight agent works
-              description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
+              summary: No active Relight agent
+              description: Backups and alarm notifications have stopped. Check that the agent is running, and check its log.
+              runbook: docs/agent.md
 
   - name: a shard is gone, and only the other one reports
     interval: 1m
@@ -40,8 +41,9 @@ tests:
         exp_alerts:
           - exp_labels: { job: nats, shard: 1/2, severity: warning }
             exp_annotations:
-              summary: Shard 1/2 of Relight is not running
-              description: Its streams are not backed up. Read the log of its agent, and start it again.
+              summary: Relight shard 1/2 is down
+              description: The shard's streams are not being backed up. Check the log of the shard's agent, and restart the agent.
+              runbook: docs/kubernetes.md#shards
 
   - name: nobody ever saw an agent
     interval: 1m
@@ -51,7 +53,7 @@ tests:
         alertname: RelightNoAgent
         exp_alerts: [{ exp_labels: { severity: critical }, exp_annotations: *nobody }]
 
-  - name: two agents tell the same alarms, and they end
+  - name: agents that lack relight_alarm_info still raise RelightAlarm, once per kind
     interval: 1m
     input_series:
       - { series: 'relight_alarms{job="nats", instance="a", kind="no-backup"}', values: 1x5 stale }
@@ -63,8 +65,82 @@ tests:
         exp_alerts:
           - exp_labels: { job: nats, kind: no-backup, severity: critical }
             exp_annotations:
-              summary: "Relight has an alarm: no-backup"
-              description: &page The agent's page says what is wrong, and what to do.
+              summary: "Relight alarm is active (kind: no-backup)"
+              description: &page Run `relight status` or open the web UI for the cause and the next steps.
+              runbook: docs/alarms.md
           - exp_labels: { job: nats, kind: no-drill, severity: warning }
-            exp_annotations: { summary: "Relight has an alarm: no-drill", description: *page }
+            exp_annotations: { summary: "Relight alarm is active (kind: no-drill)", description: *page, runbook: docs/alarms.md }
       - { alertname: RelightAlarm, eval_time: 7m }
+
+  - name: data loss pages once per stream, and not as RelightAlarm too
+    interval: 1m
+    input_series:
+      - { series: 'relight_alarms{job="nats", instance="a", kind="history"}', values: 1x5 stale }
+      - series: 'relight_alarm_info{job="nats", instance="a", kind="history", code="vanished", account="AKEY", account_name="APP", stream="ORDERS"}'
+        values: 1x5 stale
+      - series: 'relight_alarm_info{job="nats", instance="b", kind="history", code="vanished", account="AKEY", account_name="APP", stream="ORDERS"}'
+        values: 1x5 stale
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RelightDataLoss
+        exp_alerts:
+          - exp_labels: { job: nats, kind: history, code: vanished, account: AKEY, account_name: APP, stream: ORDERS, severity: critical }
+            exp_annotations:
+              summary: Data loss in APP/ORDERS
+              description: The stream was deleted or has lost messages. Run `relight status` for the restore command.
+              runbook: docs/guide/purge.md
+      - { alertname: RelightAlarm, eval_time: 5m }
+      - { alertname: RelightDataLoss, eval_time: 7m }
+      - { alertname: RelightAlarm, eval_time: 7m }
+
+  - name: every alarm raises exactly one alert, and a tail restore is a warning
+    interval: 1m
+    input_series:
+      - { series: 'relight_alarms{job="nats", kind="history"}', values: 3x5 }
+      - { series: 'relight_alarms{job="nats", kind="no-backup"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="stream-not-backed-up"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="damaged"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="failed-drill"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="cluster"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="slow-restore"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="no-copy"}', values: 1x5 }
+      - { series: 'relight_alarms{job="nats", kind="consumer"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="history", code="tail"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="history", code="blocked"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="history", code="unfinished"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="no-backup"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="stream-not-backed-up"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="damaged"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="failed-drill"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="cluster"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="slow-restore"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="no-copy"}', values: 1x5 }
+      - { series: 'relight_alarm_info{job="nats", kind="consumer"}', values: 1x5 }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing", kind!=""})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="RelightRestoreInterrupted", severity="critical"}', value: 2 }
+          - { labels: '{alertname="RelightHistoryNotRestored", severity="warning"}', value: 1 }
+          - { labels: '{alertname="RelightBackupFailing", severity="critical"}', value: 2 }
+          - { labels: '{alertname="RelightBackupDamaged", severity="critical"}', value: 1 }
+          - { labels: '{alertname="RelightDrillFailed", severity="critical"}', value: 1 }
+          - { labels: '{alertname="RelightClusterUnhealthy", severity="critical"}', value: 1 }
+          - { labels: '{alertname="RelightRTOAtRisk", severity="warning"}', value: 1 }
+          - { labels: '{alertname="RelightCopyFailing", severity="warning"}', value: 1 }
+          - { labels: '{alertname="RelightAlarm", severity="critical"}', value: 1 }
+
+  - name: a reload fails, and a later one succeeds
+    interval: 1m
+    input_series:
+      - { series: 'relight_config_last_reload_successful{job="nats", instance="a"}', values: 1 0x8 1x3 }
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: RelightConfigReloadFailed
+        exp_alerts:
+          - exp_labels: { job: nats, instance: a, severity: warning }
+            exp_annotations:
+              summary: Relight agent a failed to reload its configuration
+              description: The agent is still using the previous configuration. Run `relight agent --check` to list the errors.
+              runbook: docs/agent.md
+      - { alertname: RelightConfigReloadFailed, eval_time: 11m }

@@ -5,7 +5,7 @@ import { devNull } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
-import { readSettings } from "../../src/agent/configuration/settings.ts";
+import { type AgentSettings, readSettings } from "../../src/agent/configuration/settings.ts";
 import { valuesText } from "../../src/cli/setup/service-files.ts";
 import { version } from "../../src/cli/version.ts";
 import { ExitCode } from "../../src/errors.ts";
@@ -52,6 +52,8 @@ const fileOf = (values: object): string => render(values).find(({ data }) => dat
 const argumentsOf = (values: object): string =>
   (JSON.parse(/"args":(\[.*?\])/.exec(JSON.stringify(render(values)))?.[1] ?? "") as string[]).join(" ");
 
+const settingsIn = (text: string): AgentSettings => readSettings(text, "relight.yaml");
+
 function assertRefused(values: object, sentence: RegExp): void {
   const { status, stderr } = template(values);
   assert.notEqual(status, 0);
@@ -87,7 +89,7 @@ describe("the Helm chart", { skip }, () => {
       extraVolumes: [{ name: "x", ...volume }],
       extraVolumeMounts: [{ name: "x", mountPath: "/mnt" }],
     });
-    const sentence = /is on no volume that outlives a pod/;
+    const sentence = /is not on a persistent volume/;
     for (const mode of ["agent", "job", "restore", "drill"]) {
       assert.match(helm(["template", "night", chart, "--set", `mode=${mode}`]).stderr, sentence);
     }
@@ -107,9 +109,9 @@ describe("the Helm chart", { skip }, () => {
       assert.equal(readSettings(fileOf(values), "relight.yaml").listen.port, 9000);
       assert.doesNotMatch(JSON.stringify(render(values)), /8420/);
     }
-    assertRefused({ configuration: `${inBucket}listen: 8420` }, /cannot reach the agent/);
-    assertRefused({ configuration: JSON.stringify(parse(inBucket)) }, /cannot add `listen`/);
-    assertRefused({ configuration: "a: [" }, /must be the text of a relight.yaml/);
+    assertRefused({ configuration: `${inBucket}listen: 8420` }, /cannot reach the `listen` address/);
+    assertRefused({ configuration: JSON.stringify(parse(inBucket)) }, /Failed to add `listen`/);
+    assertRefused({ configuration: "a: [" }, /is not valid YAML/);
   });
 
   it("gives each pod its shard", () => {
@@ -136,7 +138,7 @@ describe("the Helm chart", { skip }, () => {
     assert.ok(mounted.includes(`"mountPath":"${site.signingKeys}"`));
     assert.ok(mounted.includes(`"mountPath":"${dirname(site.systemCreds ?? "")}"`));
     assert.match(argumentsOf({ mode: "restore", secrets, restore: { ifExists: "fail" } }), / --yes --all-accounts/);
-    assertRefused({ secrets: { signingKeys: "keys" } }, /through the system account/);
+    assertRefused({ secrets: { signingKeys: "keys" } }, /requires system account credentials/);
   });
 
   it("runs a command again and again, without an agent", () => {
@@ -164,7 +166,7 @@ describe("the Helm chart", { skip }, () => {
     const values = { init: true, secrets: { environment: "relight" } };
     assert.match(textOf("Job", values), /"helm.sh\/hook":"pre-install".*"args":\["init","--if-missing"\]/);
     assert.doesNotMatch(textOf("Job", { ...values, mode: "restore" }), /"init"/);
-    assertRefused({ init: true }, /needs a password/);
+    assertRefused({ init: true }, /requires a repository password/);
   });
 
   it("checks a new configuration before an upgrade replaces the agents", () => {
@@ -228,7 +230,7 @@ describe("the Helm chart", { skip }, () => {
     );
     for (const { metadata } of resources) assert.equal(metadata.labels.team, "7");
     assert.deepEqual(resources.find(({ kind }) => kind === "PrometheusRule")?.spec, parse(rulesIn("prometheus")));
-    assertRefused(values, /only if people sign in/);
+    assertRefused(values, /requires web UI authentication/);
   });
 
   it("works with only the values that chart 0.1.0 had, as after --reuse-values", () =>
@@ -238,6 +240,101 @@ describe("the Helm chart", { skip }, () => {
       for (const mode of ["agent", "job", "restore", "drill"])
         assert.deepEqual(render({ mode }, copy), render({ mode }));
     }));
+
+  it("renders the same objects from the values of chart 1.2.0", () => {
+    const released = ["--values", join(root, "testdata", "released", "helm-values-1.2.0.yaml")];
+    for (const mode of ["agent", "job"]) {
+      const args = ["template", "night", chart, "--set", `mode=${mode},claims.backups=b,secrets.systemCreds=s`];
+      const { status, stdout, stderr } = helm([...args, ...released]);
+      assert.deepEqual([status, stderr], [0, ""]);
+      assert.equal(stdout, helm(args).stdout);
+    }
+  });
+
+  it("accepts the configuration as a map, with --set and overlays", () => {
+    const base = { repository: "s3://bucket/nats", rpo: "15m", rto: "2h", retention: { keep_last: 10_000_000 } };
+    const overlay = "configuration.rpo=5m,configuration.rto=null,configuration.targets.ORDERS.priority=2000000";
+    const { stdout, stderr } = helm(["template", chart, "--values", "-", "--set", overlay], { configuration: base });
+    assert.equal(stderr, "");
+    const file = parseAllDocuments(stdout)
+      .find((document) => document.has("data"))
+      ?.getIn(["data", "relight.yaml"]);
+    const expected = `${inBucket}lose at most: 5m\nretention: { keep last: 10000000 }\ntargets: { ORDERS: { priority: 2000000 } }`;
+    assert.deepEqual(settingsIn(String(file)), settingsIn(fileOf({ configuration: expected })));
+  });
+
+  it("orders `targets` from general to specific, or as listed", () => {
+    const withTargets = (targets: object): object => ({ configuration: { ...parse(inBucket), targets } });
+    const orderOf = (targets: object): readonly string[] =>
+      settingsIn(fileOf(withTargets(targets))).targets.exceptions.map(({ match }) => match);
+    const rule = { priority: 1 };
+    const patterns = ["*", "KV_*", "KV_A*", "KV_A", "ORDERS", "APP/ORDERS"];
+    assert.deepEqual(orderOf(Object.fromEntries(patterns.map((pattern) => [pattern, rule]))), patterns);
+    assert.deepEqual(orderOf([{ "KV_*": rule }, { "*_TMP": rule }]), ["KV_*", "*_TMP"]);
+    assertRefused(withTargets({ "KV_*": rule, "*_TMP": rule }), /can match the same stream/);
+    assertRefused(withTargets({ "APP/*": rule, ORDERS: rule }), /can match the same stream/);
+    assertRefused(withTargets([{ A: rule, B: rule }]), /exactly one pattern/);
+  });
+
+  it("understands both spellings of a key, and never adds the other one", () => {
+    const spellings = [
+      {
+        "system creds": "s",
+        "all accounts": false,
+        page: { "sign in": "u", certificate: "c", "certificate key": "k" },
+      },
+      { system_creds: "s", all_accounts: false, web: { users_file: "u", tls_cert: "c", tls_key: "k" } },
+    ];
+    for (const keys of spellings) {
+      const all = render({
+        configuration: { ...parse(inBucket), ...keys },
+        secrets: { systemCreds: "system", signingKeys: "keys" },
+        ingress: { enabled: true, host: "a.example" },
+      });
+      const added = { listen: "0.0.0.0:8420", signing_keys: "/run/relight/signing-keys" };
+      assert.deepEqual(parse(all.find(({ data }) => data)?.data?.["relight.yaml"] ?? ""), {
+        ...parse(inBucket),
+        ...keys,
+        ...added,
+      });
+      assert.match(JSON.stringify(all), /"scheme":"HTTPS"/);
+    }
+  });
+
+  it("supports imagePullSecrets, serviceAccount, envFrom and service.port", () => {
+    const text = JSON.stringify(
+      render({
+        image: { pullSecrets: [{ name: "a" }] },
+        imagePullSecrets: [{ name: "a" }, { name: "b" }],
+        serviceAccount: { create: true, name: "backup", labels: { team: "x" }, automount: true },
+        secrets: { environment: "first" },
+        envFrom: [{ configMapRef: { name: "second" } }],
+        service: { port: 80 },
+      }),
+    );
+    for (const pattern of [
+      /"imagePullSecrets":\[{"name":"a"},{"name":"b"}\]/,
+      /"kind":"ServiceAccount","metadata":{"name":"backup"[^}]*"team":"x"/,
+      /"automountServiceAccountToken":true,"enableServiceLinks":false,"serviceAccountName":"backup"/,
+      /"envFrom":\[{"secretRef":{"name":"first"}},{"configMapRef":{"name":"second"}}\]/,
+      /"name":"http","port":80,"targetPort":"http"/,
+    ])
+      assert.match(text, pattern);
+    const annotations = { role: "r" };
+    assert.match(textOf("ServiceAccount", { serviceAccount: { annotations } }), /"night-relight".*"role":"r"/);
+    assert.equal(textOf("ServiceAccount", { serviceAccount: { create: false, name: "mine", annotations } }), "[]");
+  });
+
+  it("selects the alerts that forward alarms, and links their runbooks", () => {
+    const rulesWith = (values: object): string =>
+      textOf("PrometheusRule", { prometheusRule: { enabled: true, ...values } });
+    const generic = rulesWith({ alarms: "generic", runbookUrl: "https://wiki.example/relight/" });
+    assert.match(generic, /"alert":"RelightAlarm".*"runbook_url":"https:\/\/wiki.example\/relight\/alarms.md"/);
+    assert.doesNotMatch(generic, /RelightDataLoss/);
+    const none = rulesWith({ alarms: "none" });
+    assert.match(none, /RelightNoAgent/);
+    assert.doesNotMatch(none, /relight_alarm/);
+  });
 
   it("has the standard labels, and takes other names, a digest and further objects", () => {
     const digest = `sha256:${"a".repeat(64)}`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { parse } from "yaml";
@@ -32,7 +32,7 @@ function namedIn(expression: string): Named {
       labels.push(...list.split(/\s*,\s*/));
       return "";
     })
-    .replace(/\[\$?\w+\]/g, "");
+    .replace(/\[\$?\w+\]|offset \w+/g, "");
   const words = [...rest.matchAll(/[a-z_]\w*\b(?!\s*\()/gi)].map(([word]) => word);
   return { metrics: words.filter((word) => !operators.includes(word)), labels };
 }
@@ -56,6 +56,7 @@ describe("what is shipped for Prometheus and Grafana", () => {
     ({ registry } = new Metrics({ view, isWorking: () => true, isPaused: () => false }));
     const metrics = registry.getMetricsAsArray() as unknown as readonly { name: string; labelNames: string[] }[];
     known = new Map(metrics.map(({ name, labelNames }) => [name, labelNames]));
+    known = new Map([...known, ["ALERTS", ["alertname"]]]);
   });
 
   for (const file of ["deploy/prometheus/relight.rules.yaml", "deploy/grafana/relight.json"]) {
@@ -75,12 +76,19 @@ describe("what is shipped for Prometheus and Grafana", () => {
   it("Prometheus and the agent agree which alarms can wait", () => {
     const rules = readFileSync(join(root, "deploy/prometheus/relight.rules.yaml"), "utf8");
     assert.deepEqual(
-      [...rules.matchAll(/kind(..)"(.+)"/g)].map(([, operator, kinds]) => [operator, kinds]),
+      [...rules.matchAll(/relight_alarms\{kind(..)"(.+)"/g)].map(([, operator, kinds]) => [operator, kinds]),
       [
         ["!~", lesser.join("|")],
         ["=~", lesser.join("|")],
       ],
     );
+  });
+
+  it("every alert refers to a page of the manual", () => {
+    const rules = readFileSync(join(root, "deploy/prometheus/relight.rules.yaml"), "utf8");
+    const { groups } = parse(rules) as { groups: { rules: { alert: string; annotations: { runbook: string } }[] }[] };
+    for (const { alert, annotations } of groups.flatMap((group) => group.rules))
+      assert.ok(existsSync(join(root, annotations.runbook.replace(/#.*/, ""))), alert);
   });
 
   it("alerts fire when they should", { skip: noPromtool }, () => {

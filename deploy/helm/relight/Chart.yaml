@@ -1,6 +1,6 @@
 apiVersion: v2
 name: relight
-description: Keeps NATS JetStream backed up, verified and drilled
+description: Backups, verification and restore drills for NATS JetStream
 type: application
 kubeVersion: ">=1.29.0-0"
 keywords: [nats, jetstream, backup]

@@ -1,134 +1,151 @@
-# agent: a StatefulSet that keeps streams backed up, verified and drilled, and serves the page.
+# agent: a StatefulSet that runs backups, verification and drills, and serves the web UI.
 # job: a CronJob that runs one command, without an agent.
-# restore, drill: a Job that runs once. Install it as a release of its own, with the values of the agents.
+# restore, drill: a one-off Job. Install it as a separate release, with the agents' values.
 mode: agent
 
-# So many pods share the streams. They need a repository that all of them reach: a bucket, or a ReadWriteMany volume.
+# Number of shards. More than one requires a bucket or a ReadWriteMany volume for the repository.
 shards: 1
 
-# `helm install` makes the repository first, unless it is there. An upgrade or a new pod never does, because that would
-# hide a lost repository. Argo CD skips this step, because it cannot tell an install from a sync.
+# Create the repository during `helm install` if it does not exist. Upgrades and pod restarts never create it, because
+# that would hide a lost repository. Argo CD skips this hook.
 init: false
 
-# `helm upgrade` first runs `relight agent --check` with the new values, and leaves the agents as they are if that fails.
-# Switch it off to upgrade while NATS is down, or if the upgrade itself makes a secret or a claim. Argo CD skips this step.
+# Run `relight agent --check` with the new values before `helm upgrade`, and abort the upgrade if the check fails.
+# Disable this if NATS is down, or if the upgrade creates a required Secret or claim. Argo CD skips this hook.
 checkBeforeUpgrade: true
 
-# In place of "relight" in names and labels, of the whole name of the objects, and of the namespace of the release.
+# Override the chart name, the full resource name and the namespace.
 nameOverride: ""
 fullnameOverride: ""
 namespaceOverride: ""
 
 image:
-  # Stands before `repository`. Default: global.image.registry.
+  # Image registry. Default: global.image.registry.
   registry: ""
-  # Without a registry, `relight` stands for the published image in the chart of a release: see `helm show chart`.
-  # The chart in the source tree needs an image of yours, made with deploy/docker/Dockerfile.
+  # In a released chart, `relight` without a registry selects the published image (see `helm show chart`).
+  # For the chart in the source tree, build your own image with deploy/docker/Dockerfile.
   repository: relight
   # Default: the chart's appVersion.
   tag: ""
-  # sha256:..., in place of the tag.
+  # Image digest (sha256:...). Overrides the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # [{ name: registry }]
+  # Merged with imagePullSecrets.
   pullSecrets: []
 
-# The agent's relight.yaml: `relight agent example` prints all keys. File names refer to `secrets.files`. The chart adds
-# `listen` if it is missing. This default needs `claims.backups`.
-configuration: |
-  server: nats://nats:4222
-  repository: /backups/nats
+# Secrets for a private registry, for example [{ name: registry }].
+imagePullSecrets: []
 
-# Agents for each shard. With two, one works, and the other takes over within 30 s of its death.
+# The agent's relight.yaml, as a map or a string. Run `relight agent example` for all keys. Relative paths refer to keys
+# in `secrets.files`. The chart sets `listen` if it is missing.
+#
+# A map works with --set and with multiple values files, and has these defaults (the repository requires `claims.backups`):
+#   configuration:
+#     server: nats://nats:4222  # unless `context` or `system_context` is set
+#     repository: /backups/nats
+#
+# Helm does not preserve the order of map keys, so in a `targets` map the most specific pattern wins. For an explicit
+# order, use a list, where the last match wins: targets: [{ "KV_*": { rpo: 1h } }, { "*_PROD": { rpo: 1m } }]
+configuration: null
+
+# Number of agents per shard. One is active. A standby takes over within 30 s if the active agent fails.
 replicas: 1
 
-# A drain of nodes stops so many agents at a time.
+# Limits how many agents a node drain can evict at once.
 podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
 job:
   schedule: "*/15 * * * *"
-  # For example Europe/Berlin; default: the cluster's.
+  # Time zone of the schedule, for example Europe/Berlin. Default: the cluster's time zone.
   timeZone: ""
-  # What follows `relight`. It takes the repository and the server from `configuration`, unless `environment` has
-  # RELIGHT_REPOSITORY. Then it needs NATS_URL there too.
+  # Arguments for `relight`. The repository and server come from `configuration`. To use environment variables instead,
+  # set both RELIGHT_REPOSITORY and NATS_URL in `environment`.
   arguments: [backup]
-  # After a stream has lost data, every backup job fails until `relight release`. The backups are still made. Without
-  # this, only the first attempt fails, and its retry completes the job.
+  # After data loss in a stream, mark every backup Job as failed until you run `relight release`. Backups are still taken.
+  # If false, only the first attempt fails and the retry succeeds.
   failUntilReleased: true
-  # A job that has not ended by then is stopped, and fails.
+  # Time limit. A Job that runs longer is terminated and marked as failed.
   deadlineSeconds: 86400
-  # Of each shard.
+  # Number of retries per shard.
   retries: 1
 
 restore:
   snapshot: latest
-  # merge, skip or fail. A merge keeps what applications have published meanwhile, and reads each backup twice for that.
+  # How to handle existing streams: merge, skip or fail. A merge keeps newer messages, and reads each backup twice.
   ifExists: merge
-  # Further words for `relight restore`: [ORDERS, --at, "2026-12-18T03:10:00Z"], or [--dry-run].
+  # Extra arguments for `relight restore`, for example [ORDERS, --at, "2026-12-18T03:10:00Z"] or [--dry-run].
   arguments: []
   deadlineSeconds: 86400
-  # Of each shard. Six retries wait for ten minutes in all.
+  # Number of retries per shard. Six retries add about ten minutes of backoff.
   retries: 6
 
 drill:
   snapshot: latest
-  # Further words for `relight drill restore`.
+  # Extra arguments for `relight drill restore`.
   arguments: []
   deadlineSeconds: 86400
   retries: 2
 
-# Variables that are no secrets: RELIGHT_REPOSITORY, AWS_REGION, NATS_CREDS: /etc/relight/app.creds
+# Non-secret environment variables, for example { AWS_REGION: eu-west-1, NATS_CREDS: /etc/relight/app.creds }.
 environment: {}
-# Variables as in a container, for those with `valueFrom`.
+# Extra `env` entries for the container. Use this for `valueFrom`.
 extraEnv: []
+# Extra `envFrom` entries for the container, for example [{ secretRef: { name: s3 } }].
+envFrom: []
 
-# Names of secrets that you have made.
+# Names of existing Secrets.
 secrets:
-  # Each entry becomes a variable: RELIGHT_PASSWORD, AWS_SECRET_ACCESS_KEY, AZURE_STORAGE_CONNECTION_STRING
+  # Each key becomes an environment variable, such as RELIGHT_PASSWORD or AWS_SECRET_ACCESS_KEY.
   environment: ""
-  # Each entry becomes a file in /etc/relight, beside relight.yaml: credentials, contexts, web users, certificates.
+  # Each key is mounted as a file in /etc/relight. Use this for credentials, contexts, web UI users and certificates.
   files: ""
-  # Its entry sys.creds has the credentials of a user of the system account. The chart adds `system creds` to the
-  # configuration.
+  # The key sys.creds contains system account credentials. Sets `system_creds` in the configuration.
   systemCreds: ""
-  # Each entry is a signing key of an account. The chart adds `signing keys` and `all accounts` to the configuration.
+  # Each key contains an account signing key. Sets `signing_keys` and `all_accounts` in the configuration.
   signingKeys: ""
 
-# Names of PersistentVolumeClaims that you have made.
+# Names of existing PersistentVolumeClaims.
 claims:
-  # /backups, for a repository that is not in a bucket.
+  # Mounted at /backups, for a filesystem repository.
   backups: ""
-  # The volume for /var/lib/relight. A restore on the web page saves the stream that it replaces there. By default, its
-  # content is lost with the pod.
+  # Mounted at /var/lib/relight, where restores started from the web UI save their safety backups. Default: an emptyDir.
   state: ""
 
-# As in a pod and in its container.
+# Extra volumes for the pod, and their mounts.
 extraVolumes: []
 extraVolumeMounts: []
 
-# The size of each pod's /tmp. A drill needs 1.05 times a stream's size, or 2.1 times before nats-server 2.12.6. Of a larger
-# stream it restores the newest part, verifies the rest by reading it, and estimates the time to restore.
+# Size of each pod's /tmp. A drill needs 1.05 times the stream's size (2.1 times before nats-server 2.12.6). If a stream does
+# not fit, the drill restores the newest messages, verifies the rest without restoring them, and estimates the restore time.
 temporarySpace: 10Gi
-# With a storage class, each pod gets a volume of that size. Otherwise /tmp is on the node's disk.
+# Storage class of an ephemeral volume for /tmp. Default: an emptyDir on the node's disk.
 temporaryStorageClass: ""
 
 resources:
   requests: { cpu: 100m, memory: 256Mi }
-  # A drill starts a nats-server in the same container.
+  # The limit includes the nats-server that drills run in the same container.
   limits: { memory: 1Gi }
 
-# A service account that may use the bucket, in place of keys.
+serviceAccount:
+  # Create the service account. Default: true if it has annotations.
+  create: null
+  # Default: the full resource name if the account is created, otherwise the namespace's default account.
+  name: ""
+  # For workload identity: eks.amazonaws.com/role-arn, iam.gke.io/gcp-service-account or azure.workload.identity/client-id.
+  annotations: {}
+  labels: {}
+  # Mount the Kubernetes API token. Relight does not use it.
+  automount: false
+# Aliases of serviceAccount.name and serviceAccount.annotations.
 serviceAccountName: ""
-# With these, the chart makes the service account: azure.workload.identity/client-id, iam.gke.io/gcp-service-account or
-# eks.amazonaws.com/role-arn.
 serviceAccountAnnotations: {}
 
-# For all objects, and for the pods.
+# Added to all resources and pods.
 commonLabels: {}
 commonAnnotations: {}
-# Azure's workload identity needs azure.workload.identity/use: "true".
+# Azure workload identity requires the label azure.workload.identity/use: "true".
 podLabels: {}
 podAnnotations: {}
 
@@ -138,7 +155,7 @@ affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 
-# These meet the Pod Security Standard "restricted". On OpenShift, set the three numbers to null.
+# The defaults meet the "restricted" Pod Security Standard. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -151,38 +168,47 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 
-# Leads to the page.
+# Service for the web UI.
 service:
   type: ClusterIP
+  # Default: the agent's `listen` port, 8420.
+  port: null
   annotations: {}
 
-# Needs `sign in` and `behind proxy` below `page` in the configuration.
+# Requires `web.users_file` and `web.public_url` in the configuration.
 ingress:
   enabled: false
   className: ""
   host: ""
-  # The secret with the host's certificate; default: that of the ingress controller.
+  # Name of the TLS Secret. Default: the ingress controller's certificate.
   tlsSecret: ""
   annotations: {}
 
 networkPolicy:
   enabled: false
-  # Ports of NATS, the store and who is told alarms. Other connections are refused, except to DNS. Google's workload
-  # identity also needs 80 and 988, and Azure's managed identity 80.
+  # Allowed egress ports for NATS, object storage and notification channels. DNS is always allowed. Add 80 and 988 for
+  # Google workload identity, or 80 for Azure managed identity.
   connectTo: [4222, 443]
-  # Peers as in a NetworkPolicy that may reach the page and the metrics; default: all.
+  # NetworkPolicy peers that can access the web UI and metrics. Default: all.
   admit: []
 
-# For the Prometheus operator.
+# Requires the Prometheus Operator.
 serviceMonitor:
   enabled: false
   interval: 1m
-  # What your Prometheus selects by: { release: prometheus }
+  # Labels that match your serviceMonitorSelector, for example { release: prometheus }.
   labels: {}
-# The alerts of deploy/prometheus/relight.rules.yaml.
+# Installs the alert rules from deploy/prometheus/relight.rules.yaml.
 prometheusRule:
   enabled: false
+  # How to forward the agent's alarms:
+  #   named: alerts such as RelightDataLoss for common alarms, and RelightAlarm for the rest.
+  #   generic: RelightAlarm for all alarms.
+  #   none: use this if the agent notifies you directly, to avoid duplicate pages.
+  alarms: named
+  # Base URL of a hosted copy of Relight's docs/ directory. Adds a runbook_url annotation to each alert.
+  runbookUrl: ""
   labels: {}
 
-# Further objects of the release, each as a map or a text. They are templates, so {{ .Release.Name }} works.
+# Extra manifests, as maps or strings. Templates such as {{ .Release.Name }} are rendered.
 extraResources: []

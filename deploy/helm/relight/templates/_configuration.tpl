@@ -1,11 +1,30 @@
-{{- /* The top keys of the user's configuration, in lower case and without spaces. `page` has its keys likewise. */}}
+{{- /* The user's configuration as text, whether it was written as a string or as a map. */}}
+{{- define "relight.configurationText" -}}
+{{- if kindIs "string" .Values.configuration -}}
+  {{- .Values.configuration -}}
+{{- else if .Values.configuration -}}
+  {{- include "relight.renderMap" .Values.configuration -}}
+{{- else -}}
+  {{- include "relight.defaultConfiguration" . -}}
+{{- end -}}
+{{- end }}
+
+{{- define "relight.defaultConfiguration" -}}
+{{- "server: nats://nats:4222\nrepository: /backups/nats\n" -}}
+{{- end }}
+
+{{- /* The configuration's top-level keys and those of `web`, in lower case, without separators, and with aliases resolved. */}}
 {{- define "relight.settings" -}}
-{{- /* The agent takes variables where YAML takes none. */ -}}
-{{- $given := regexReplaceAll "\\$\\{[^{}]*\\}" .Values.configuration "$$" | fromYaml -}}
-{{- with $given.Error }}{{ fail (printf "\n\n`configuration` must be the text of a relight.yaml: %s" .) }}{{ end -}}
-{{- $settings := include "relight.plainKeys" $given | fromYaml -}}
-{{- $page := ternary $settings.page dict (kindIs "map" $settings.page) -}}
-{{- set $settings "page" (include "relight.plainKeys" $page | fromYaml) | toYaml -}}
+{{- /* The agent accepts ${VARIABLE} in places where it is not valid YAML. */ -}}
+{{- $parsed := regexReplaceAll "\\$\\{[^{}]*\\}" (include "relight.configurationText" .) "$$" | fromYaml -}}
+{{- with $parsed.Error }}{{ fail (printf "\n\n`configuration` is not valid YAML: %s" .) }}{{ end -}}
+{{- $settings := include "relight.plainKeys" $parsed | fromYaml -}}
+{{- $section := $settings.web | default $settings.page -}}
+{{- $web := include "relight.plainKeys" (ternary $section dict (kindIs "map" $section)) | fromYaml -}}
+{{- range $alias, $key := dict "signin" "usersfile" "certificate" "tlscert" "behindproxy" "publicurl" -}}
+  {{- if hasKey $web $alias }}{{ $_ := set $web $key (get $web $alias) }}{{ end -}}
+{{- end -}}
+{{- set $settings "web" $web | toYaml -}}
 {{- end }}
 
 {{- define "relight.plainKeys" -}}
@@ -14,14 +33,14 @@
 {{- toYaml $plain -}}
 {{- end }}
 
-{{- /* Not empty if the pods get relight.yaml. A job does not if its repository is named elsewhere, or may be in a secret. */}}
+{{- /* Non-empty if the pods mount relight.yaml. A CronJob does not if its repository is set elsewhere, or may be set in a Secret. */}}
 {{- define "relight.isConfigured" -}}
-{{- $isDefault := eq .Values.configuration "server: nats://nats:4222\nrepository: /backups/nats\n" -}}
-{{- $mayBeElsewhere := and $isDefault (or .Values.secrets.files (and (or .Values.secrets.environment .Values.extraEnv) (not .Values.claims.backups))) -}}
+{{- $isDefault := eq (include "relight.configurationText" .) (include "relight.defaultConfiguration" .) -}}
+{{- $mayBeElsewhere := and $isDefault (or .Values.secrets.files (and (or .Values.secrets.environment .Values.extraEnv .Values.envFrom) (not .Values.claims.backups))) -}}
 {{- if or (ne .Values.mode "job") (not (or (include "relight.jobRepository" .) $mayBeElsewhere)) }}true{{ end -}}
 {{- end }}
 
-{{- /* The repository that a job's arguments or variables name. */}}
+{{- /* The repository set in the CronJob's arguments or environment. */}}
 {{- define "relight.jobRepository" -}}
 {{- $flag := regexFind " (-r|--repository)[ =][^ ]+" (join " " .Values.job.arguments) -}}
 {{- regexReplaceAll "^ [^ =]+[ =]" $flag "" | default (.Values.environment).RELIGHT_REPOSITORY | default "" -}}
@@ -32,21 +51,21 @@
 {{- if ternary $settings.allaccounts .Values.secrets.signingKeys (hasKey $settings "allaccounts") }}true{{ end -}}
 {{- end }}
 
-{{- /* The text of relight.yaml. The chart's keys come last, so that errors name the lines of the user's file. */}}
+{{- /* The final relight.yaml. The chart appends its own keys, so that line numbers in errors match a string `configuration`. */}}
 {{- define "relight.configuration" -}}
 {{- $settings := include "relight.settings" . | fromYaml -}}
 {{- $added := dict "listen" "0.0.0.0:8420" -}}
-{{- if .Values.secrets.systemCreds }}{{ $_ := set $added "system creds" "/run/relight/system/sys.creds" }}{{ end -}}
+{{- if .Values.secrets.systemCreds }}{{ $_ := set $added "system_creds" "/run/relight/system/sys.creds" }}{{ end -}}
 {{- if .Values.secrets.signingKeys -}}
-  {{- $_ := set $added "signing keys" "/run/relight/signing-keys" }}{{ $_ := set $added "all accounts" true -}}
+  {{- $_ := set $added "signing_keys" "/run/relight/signing-keys" }}{{ $_ := set $added "all_accounts" true -}}
 {{- end -}}
-{{- range $key, $_ := $added }}{{ if hasKey $settings (nospace $key) }}{{ $_ := unset $added $key }}{{ end }}{{ end -}}
-{{- $text := trimSuffix "\n" .Values.configuration -}}
+{{- range $key, $_ := $added }}{{ if hasKey $settings (replace "_" "" $key) }}{{ $_ := unset $added $key }}{{ end }}{{ end -}}
+{{- $text := trimSuffix "\n" (include "relight.configurationText" .) -}}
 {{- if $added -}}
   {{- $text = printf "%s\n%s" $text (toYaml $added) -}}
   {{- $whole := regexReplaceAll "\\$\\{[^{}]*\\}" $text "$$" | fromYaml -}}
   {{- if not (hasKey $whole (keys $added | first)) -}}
-    {{- fail (printf "\n\nThe chart cannot add `%s` to `configuration`. Begin each top key on a line of its own, without indentation." (keys $added | sortAlpha | join "`, `")) -}}
+    {{- fail (printf "\n\nFailed to add `%s` to `configuration`. Put each top-level key on its own line without indentation, or use a map instead of a string." (keys $added | sortAlpha | join "`, `")) -}}
   {{- end -}}
 {{- end -}}
 {{- printf "%s\n" $text -}}
@@ -56,12 +75,12 @@
 {{- define "relight.port" -}}
 {{- $listen := (include "relight.settings" . | fromYaml).listen | default "0.0.0.0:8420" | toString -}}
 {{- if not (regexMatch "^(0\\.0\\.0\\.0|\\[::\\]):[1-9][0-9]*$" $listen) -}}
-  {{- fail "\n\nKubernetes cannot reach the agent at the `listen` of `configuration`. Remove that line, or write `listen: 0.0.0.0:8420`. Without `sign in`, the page still answers only through a tunnel." -}}
+  {{- fail "\n\nKubernetes probes cannot reach the `listen` address in `configuration`. Remove `listen`, or set it to 0.0.0.0:8420. Without `web.users_file`, the web UI is still only accessible through port forwarding." -}}
 {{- end -}}
 {{- splitList ":" $listen | last -}}
 {{- end }}
 
-{{- /* How the agent answers: with TLS, if its configuration names a certificate. */}}
+{{- /* https if the configuration sets a certificate, otherwise http. */}}
 {{- define "relight.scheme" -}}
-{{- ternary "https" "http" (hasKey (include "relight.settings" . | fromYaml).page "certificate") -}}
+{{- ternary "https" "http" (hasKey (include "relight.settings" . | fromYaml).web "tlscert") -}}
 {{- end }}

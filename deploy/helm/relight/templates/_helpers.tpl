@@ -1,6 +1,6 @@
 {{- /*
-`helm upgrade --reuse-values` gives the templates the values of the earlier chart, and not those of values.yaml. So each
-value that chart 0.1.0 lacked may be missing.
+`helm upgrade --reuse-values` passes the previous chart's values instead of the defaults in values.yaml, so any value
+added after chart 0.1.0 may be missing.
 */}}
 
 {{- define "relight.shortName" -}}
@@ -29,13 +29,13 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- if $registry -}}
   {{- $name = printf "%s/%s" $registry $name -}}
 {{- else if eq $name "relight" -}}
-  {{- /* The chart of a release knows where the image of that release is. */ -}}
+  {{- /* A released chart records its image in an annotation. */ -}}
   {{- $name = index (.Chart.Annotations | default dict) "relight/image" | default $name -}}
 {{- end -}}
 {{- $name }}{{ if $image.digest }}@{{ $image.digest }}{{ else }}:{{ $image.tag | default .Chart.AppVersion }}{{ end -}}
 {{- end }}
 
-{{- /* Joins a list of maps into one whose values are strings. The last map wins. */}}
+{{- /* Merges a list of maps and converts the values to strings. The last map wins. */}}
 {{- define "relight.strings" -}}
 {{- $all := dict -}}
 {{- range . }}{{ range $name, $value := . }}{{ $_ := set $all $name (toString $value) }}{{ end }}{{ end -}}
@@ -59,22 +59,29 @@ annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations 
 
 {{- /* The name of the pods' service account. Empty for the namespace's default. */}}
 {{- define "relight.serviceAccount" -}}
-{{- .Values.serviceAccountName | default (ternary "" (include "relight.name" .) (empty .Values.serviceAccountAnnotations)) -}}
+{{- $generated := ternary "" (include "relight.name" .) (empty (include "relight.wantsServiceAccount" .)) -}}
+{{- (.Values.serviceAccount).name | default .Values.serviceAccountName | default $generated -}}
 {{- end }}
 
-{{- /* How many pods share the work. A job whose command has no --shard, such as `prune`, has one. */}}
+{{- /* Non-empty if serviceAccount.create is true, or is unset while the account has annotations. */}}
+{{- define "relight.wantsServiceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{- if ternary $account.create (or $account.annotations .Values.serviceAccountAnnotations) (kindIs "bool" $account.create) }}true{{ end -}}
+{{- end }}
+
+{{- /* Number of shards. Always 1 for a command without --shard, such as `prune`. */}}
 {{- define "relight.shards" -}}
 {{- $isShared := or (ne .Values.mode "job") (regexMatch "^(backup|restore|verify|drill restore)( |$)" (join " " .Values.job.arguments)) -}}
 {{- ternary (.Values.shards | default 1 | int) 1 $isShared -}}
 {{- end }}
 
-{{- /* Not empty if the command gets --shard. Without a merge, only that lets a new pod continue a restore. */}}
+{{- /* Non-empty if the command gets --shard. A restore that does not merge needs the flag to resume in a new pod. */}}
 {{- define "relight.isSharded" -}}
 {{- $isPlainRestore := and (eq .Values.mode "restore") (ne ((.Values.restore).ifExists | default "merge") "merge") -}}
 {{- if or $isPlainRestore (ne (include "relight.shards" .) "1") }}true{{ end -}}
 {{- end }}
 
-{{- /* The words that follow `relight`, as the list `words`. */}}
+{{- /* The arguments for `relight`, as the list `words`. */}}
 {{- define "relight.arguments" -}}
 {{- $command := list "agent" -}}
 {{- $rest := list -}}

@@ -10,20 +10,21 @@ The template of all pods. Takes `root` and `component`, and for the pods of hook
 {{- $labels := merge (dict "app.kubernetes.io/component" .component) ($values.podLabels | default dict) -}}
 {{- $annotations := deepCopy ($values.podAnnotations | default dict) -}}
 {{- if $isAgent -}}
-  {{- /* A new configuration starts new pods. */ -}}
+  {{- /* Restart the pods when the configuration changes. */ -}}
   {{- $_ := set $annotations "checksum/configuration" (include "relight.configuration" .root | sha256sum) -}}
 {{- end -}}
 metadata: {{- include "relight.metadata" (dict "root" .root "labels" $labels "annotations" $annotations) | trim | nindent 2 }}
 spec:
-  automountServiceAccountToken: false
+  automountServiceAccountToken: {{ ($values.serviceAccount).automount | default false }}
   enableServiceLinks: false
   {{- with include "relight.serviceAccount" .root }}
   serviceAccountName: {{ . }}
   {{- end }}
   {{- $pullSecrets := $values.image.pullSecrets | default list }}
+  {{- range $values.imagePullSecrets }}{{ $pullSecrets = append $pullSecrets (ternary (dict "name" .) . (kindIs "string" .)) }}{{ end }}
   {{- range (($values.global).image).pullSecretNames }}{{ $pullSecrets = append $pullSecrets (dict "name" .) }}{{ end }}
   {{- with $pullSecrets }}
-  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  imagePullSecrets: {{- uniq . | toYaml | nindent 4 }}
   {{- end }}
   {{- range $key, $value := pick $values "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" "priorityClassName" }}
   {{- with $value }}
@@ -49,20 +50,20 @@ spec:
       image: {{ include "relight.image" .root | quote }}
       imagePullPolicy: {{ $values.image.pullPolicy }}
       args: {{- .arguments | default (include "relight.arguments" .root | fromYaml).words | toYaml | nindent 8 }}
-      # `kubectl describe` then shows why it ended.
+      # Shows the cause of a failure in `kubectl describe`.
       terminationMessagePolicy: FallbackToLogsOnError
       {{- if $isAgent }}
       {{- $scheme := include "relight.scheme" .root | upper }}
       ports:
         - { name: http, containerPort: {{ include "relight.port" .root }} }
-      # Not /readyz: the Service must lead to the page and the metrics also while the repository fails.
+      # Do not use /readyz: the web UI and metrics must stay reachable while the repository is unavailable.
       readinessProbe:
         httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
         timeoutSeconds: 5
       livenessProbe:
         httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
         timeoutSeconds: 10
-        # The agent begins to answer when it has opened the repository, which may take minutes.
+        # The agent only responds after opening the repository, which can take minutes.
         periodSeconds: 60
         failureThreshold: 5
       {{- end }}
@@ -77,7 +78,7 @@ spec:
               fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
               {{- end }}
         {{- if or (eq $values.mode "restore") (and (eq $values.mode "job") (eq (first $values.job.arguments) "restore")) }}
-        # The pods of one Job follow one plan, also those that replace lost ones.
+        # All pods of the Job, including replacements, share one restore plan.
         - name: RELIGHT_RESTORE_ID
           valueFrom:
             fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" }
@@ -87,7 +88,7 @@ spec:
         - { name: RELIGHT_CONFIG, value: /etc/relight/relight.yaml }
         {{- end }}
         {{- if not (hasKey $environment "RELIGHT_DRILL_SPACE") }}
-        # The limit of an emptyDir is no quota: the pod sees all free space of the node, and is evicted when it takes more.
+        # An emptyDir sizeLimit is not a quota. The pod sees the node's free space, and is evicted if it exceeds the limit.
         - { name: RELIGHT_DRILL_SPACE, value: {{ $values.temporarySpace | toString | quote }} }
         {{- end }}
         {{- range $name, $value := $environment }}
@@ -96,9 +97,10 @@ spec:
         {{- with $values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with $values.secrets.environment }}
-      envFrom:
-        - secretRef: { name: {{ . }} }
+      {{- $envFrom := $values.envFrom | default list }}
+      {{- with $values.secrets.environment }}{{ $envFrom = prepend $envFrom (dict "secretRef" (dict "name" .)) }}{{ end }}
+      {{- with $envFrom }}
+      envFrom: {{- toYaml . | nindent 8 }}
       {{- end }}
       securityContext:
         {{- if $values.securityContext }}
@@ -110,7 +112,7 @@ spec:
         {{- end }}
       {{- $resources := deepCopy ($values.resources | default dict) }}
       {{- if and (eq $values.mode "drill") (not $values.temporaryStorageClass) }}
-      {{- /* Only a request makes the scheduler choose a node that has the space. */}}
+      {{- /* The request makes the scheduler choose a node with enough disk space. */}}
       {{- $resources = merge $resources (dict "requests" (dict "ephemeral-storage" $values.temporarySpace)) }}
       {{- end }}
       resources: {{- toYaml $resources | nindent 8 }}

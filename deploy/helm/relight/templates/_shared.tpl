@@ -1,4 +1,4 @@
-{{- /* What pods need beside them. Takes `root`, `name` and optionally `annotations`. */}}
+{{- /* Resources that the pods depend on. Takes `root`, `name` and optionally `annotations`. */}}
 {{- define "relight.shared" -}}
 {{- $values := .root.Values -}}
 {{- $metadata := include "relight.metadata" . | trim | nindent 2 -}}
@@ -10,12 +10,13 @@ metadata: {{- $metadata }}
 data: {{- dict "relight.yaml" (include "relight.configuration" .root) | toYaml | nindent 2 }}
 {{- end }}
 {{- if include "relight.makesServiceAccount" .root }}
-{{- $annotations := merge dict (.annotations | default dict) $values.serviceAccountAnnotations }}
+{{- $account := $values.serviceAccount | default dict }}
+{{- $annotations := merge dict (.annotations | default dict) ($account.annotations | default dict) ($values.serviceAccountAnnotations | default dict) }}
 ---
 apiVersion: v1
 kind: ServiceAccount
-metadata: {{- include "relight.metadata" (dict "root" .root "name" (include "relight.serviceAccount" .root) "annotations" $annotations) | trim | nindent 2 }}
-automountServiceAccountToken: false
+metadata: {{- include "relight.metadata" (dict "root" .root "name" (include "relight.serviceAccount" .root) "labels" $account.labels "annotations" $annotations) | trim | nindent 2 }}
+automountServiceAccountToken: {{ $account.automount | default false }}
 {{- end }}
 {{- if $values.networkPolicy.enabled }}
 ---
@@ -44,12 +45,13 @@ spec:
 {{- end }}
 {{- end }}
 
-{{- /* A restore or a drill beside the agents uses their account, which it could not own too. */}}
+{{- /* A restore or drill release reuses the agents' service account, because two releases cannot own the same resource. */}}
 {{- define "relight.makesServiceAccount" -}}
-{{- if .Values.serviceAccountAnnotations -}}
+{{- if include "relight.wantsServiceAccount" . -}}
+  {{- $name := (.Values.serviceAccount).name | default .Values.serviceAccountName -}}
   {{- $found := dict -}}
-  {{- if and .Values.serviceAccountName (has .Values.mode (list "restore" "drill")) -}}
-    {{- $found = lookup "v1" "ServiceAccount" (include "relight.namespace" .) .Values.serviceAccountName -}}
+  {{- if and $name (has .Values.mode (list "restore" "drill")) -}}
+    {{- $found = lookup "v1" "ServiceAccount" (include "relight.namespace" .) $name -}}
   {{- end -}}
   {{- if or (not $found) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $found) .Release.Name) }}true{{ end -}}
 {{- end -}}

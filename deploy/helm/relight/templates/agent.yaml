@@ -2,7 +2,7 @@
 {{- $name := include "relight.name" . }}
 {{- $shards := include "relight.shards" . | int }}
 {{- $port := include "relight.port" . }}
-{{- /* A pod's number is its shard, so each further agent of a shard is in a StatefulSet of its own. */}}
+{{- /* The pod ordinal is the shard index, so each set of standby agents needs its own StatefulSet. */}}
 {{- range $replica := until (max 1 .Values.replicas | int) }}
 {{- $setName := ternary $name (printf "%s-standby%d" (trunc 42 $name | trimSuffix "-") $replica) (eq $replica 0) }}
 {{- $component := ternary "agent" (printf "standby%d" $replica) (eq $replica 0) }}
@@ -12,7 +12,7 @@ metadata: {{- include "relight.metadata" (dict "root" $ "name" $setName) | trim 
 spec:
   replicas: {{ ternary 0 $shards (eq (int $.Values.replicas) 0) }}
   serviceName: {{ $name }}-agents
-  # No shard waits for another, and a corrected configuration replaces a pod that never became ready.
+  # Starts shards independently, and lets an upgrade replace a pod that never became ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "relight.selector" $ | nindent 6 }}
@@ -26,13 +26,13 @@ metadata: {{- include "relight.metadata" (dict "root" . "name" $name "annotation
 spec:
   type: {{ (.Values.service).type | default "ClusterIP" }}
   selector: {{- include "relight.selector" . | nindent 4 }}
-    # Each pod's page shows all streams, but only one pod knows who has signed in, and what they have planned.
+    # Web UI sessions and plans are kept in memory, so route to a single pod. Every pod shows all streams.
     app.kubernetes.io/component: agent
     {{- if gt $shards 1 }}
     apps.kubernetes.io/pod-index: "0"
     {{- end }}
   ports:
-    - { name: http, port: {{ $port }}, targetPort: http }
+    - { name: http, port: {{ (.Values.service).port | default $port }}, targetPort: http }
 ---
 apiVersion: v1
 kind: Service

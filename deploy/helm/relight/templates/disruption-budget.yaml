@@ -5,11 +5,11 @@ kind: PodDisruptionBudget
 metadata: {{- include "relight.metadata" (dict "root" . "name" (include "relight.name" .)) | trim | nindent 2 }}
 spec:
   maxUnavailable: {{ dig "maxUnavailable" 1 $budget }}
-  # An agent that cannot start must not keep its node from being drained.
+  # An agent that fails to start must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "relight.selector" . | nindent 6 }}
-    # Only the agents. A budget cannot count the pod of a Job, such as a failed check, and would then allow no eviction.
+    # Select agents only. A matching Job pod, such as a failed pre-upgrade check, would block all evictions.
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In

@@ -1,9 +1,9 @@
 {{- if and (.Values.ingress).enabled (eq .Values.mode "agent") }}
 {{- $ingress := .Values.ingress }}
-{{- $page := (include "relight.settings" . | fromYaml).page }}
-{{- if not $ingress.host }}{{ fail "\n\nAn ingress needs `ingress.host`, such as relight.example.com." }}{{ end }}
-{{- if not (and $page.signin (or $page.behindproxy $page.certificate)) }}
-{{- fail (printf "\n\nThe page answers an ingress only if people sign in. Put the output of `relight web user alice` into the entry `users` of `secrets.files`, and add to `configuration`:\n\npage:\n  sign in: users\n  behind proxy: https://%s" $ingress.host) }}
+{{- $web := (include "relight.settings" . | fromYaml).web }}
+{{- if not $ingress.host }}{{ fail "\n\n`ingress.host` is required, for example relight.example.com." }}{{ end }}
+{{- if not (and $web.usersfile (or $web.publicurl $web.tlscert)) }}
+{{- fail (printf "\n\nAn ingress requires web UI authentication. Store the output of `relight web user alice` under the key `users` in the `secrets.files` Secret, and add this to `configuration`:\n\nweb:\n  users_file: users\n  public_url: https://%s" $ingress.host) }}
 {{- end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress

@@ -1,9 +1,9 @@
-{{- /* A restore or a drill must not make an empty repository where it finds none. */}}
+{{- /* A restore or drill must never create an empty repository. */}}
 {{- if and .Values.init (has .Values.mode (list "agent" "job")) }}
 {{- $name := printf "%s-init" (include "relight.name" .) }}
-{{- /* A hook runs before the release has any object, so it brings its own. */}}
+{{- /* The hook runs before the release's resources exist, so it creates its own. */}}
 {{- $hook := dict "helm.sh/hook" "pre-install" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
-{{- /* Argo CD would run the hook at every sync, and so make a lost repository anew. */}}
+{{- /* Argo CD would run the hook on every sync, and would silently recreate a lost repository. */}}
 {{- $_ := set $hook "argocd.argoproj.io/hook" "Skip" }}
 {{- $arguments := list "init" "--if-missing" }}
 {{- if and (eq .Values.mode "job") (include "relight.jobRepository" .) }}

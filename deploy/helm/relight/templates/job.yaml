@@ -8,19 +8,19 @@ activeDeadlineSeconds: {{ $given.deadlineSeconds | default 86400 | int }}
 backoffLimitPerIndex: {{ dig "retries" (get (dict "job" 1 "restore" 6 "drill" 2) .Values.mode) $given | int }}
 podFailurePolicy:
   rules:
-    # A pod that was evicted or stopped uses up no retry.
+    # Evicted or interrupted pods do not count as retries.
     - { action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }
     - { action: Ignore, onExitCodes: { operator: In, values: [130] } }
-    # Wrong arguments, no repository, wrong key: no shard can succeed.
+    # Invalid arguments, missing repository or wrong key: no shard can succeed.
     - { action: FailJob, onExitCodes: { operator: In, values: [2, 10, 12] } }
-    # Damage, a failed drill, lost data: a retry finds the same. The other shards go on.
+    # Damaged backup, failed drill or data loss: a retry would not help. Other shards continue.
     {{- $retriesLoss := eq (toString $given.failUntilReleased) "false" }}
     - { action: FailIndex, onExitCodes: { operator: In, values: {{ ternary "[13, 15]" "[13, 15, 16]" $retriesLoss }} } }
     {{- if and (eq .Values.mode "restore") (has "--salvage" ($given.arguments | default list)) }}
-    # A retry would find the salvaged streams restored, and succeed without a word about the lost messages.
+    # A retry would skip the salvaged streams and succeed, which would hide the lost messages.
     - { action: FailIndex, onExitCodes: { operator: In, values: [3] } }
     {{- end }}
-    # Failed, incomplete, locked, unreachable. All other codes count too, such as 137 after a kill.
+    # Retry on failed, incomplete, locked or unreachable. Unlisted codes, such as 137 (SIGKILL), are retried too.
     - { action: Count, onExitCodes: { operator: In, values: [1, 3, 11, 14] } }
 template: {{- include "relight.pod" (dict "root" . "component" .Values.mode) | nindent 2 }}
 {{- end }}
@@ -41,7 +41,7 @@ spec:
 {{- else if ne .Values.mode "agent" }}
 apiVersion: batch/v1
 kind: Job
-{{- /* A Job cannot be changed, so each `helm upgrade` runs a new one. */}}
+{{- /* Jobs are immutable, so each `helm upgrade` creates a new Job. */}}
 metadata: {{- include "relight.metadata" (dict "root" . "name" (printf "%s-%d" (include "relight.name" .) .Release.Revision)) | trim | nindent 2 }}
 spec: {{- include "relight.job" . | nindent 2 }}
 {{- end }}

@@ -11,12 +11,12 @@ spec:
   endpoints:
     - port: metrics
       interval: {{ .Values.serviceMonitor.interval }}
-      # The rules would take another name of the job for an agent that has died.
+      # Keep the job label stable. RelightNoAgent would treat a renamed job as a dead agent.
       relabelings:
         - { action: replace, targetLabel: job, replacement: {{ $name }} }
       {{- if eq (include "relight.scheme" .) "https" }}
       scheme: https
-      # The certificate has the name of the page, and not the address of a pod.
+      # The certificate is issued for the web UI's hostname, not for the pod IP.
       tlsConfig: { insecureSkipVerify: true }
       {{- end }}
 {{- end }}
@@ -25,6 +25,16 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{- include "relight.metadata" (dict "root" . "name" $name "labels" .Values.prometheusRule.labels) | trim | nindent 2 }}
-spec: {{- .Files.Get "relight.rules.yaml" | fromYaml | toYaml | nindent 2 }}
+{{- $omittedByMode := dict "named" list "generic" (list "relight-named-alarms") "none" (list "relight-named-alarms" "relight-alarms") }}
+{{- $omitted := get $omittedByMode (.Values.prometheusRule.alarms | default "named") }}
+{{- $groups := list }}
+{{- range $group := (.Files.Get "relight.rules.yaml" | fromYaml).groups }}
+  {{- range $rule := ternary list $group.rules (empty $.Values.prometheusRule.runbookUrl) }}
+    {{- $url := printf "%s/%s" (trimSuffix "/" $.Values.prometheusRule.runbookUrl) (trimPrefix "docs/" $rule.annotations.runbook) }}
+    {{- $_ := set $rule.annotations "runbook_url" $url }}
+  {{- end }}
+  {{- if not (has $group.name $omitted) }}{{ $groups = append $groups $group }}{{ end }}
+{{- end }}
+spec: {{- dict "groups" $groups | toYaml | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
-{{- /* An upgrade replaces all agents at once, so a slip in the configuration would leave nobody to raise an alarm. */}}
+{{- /* An upgrade replaces all agents at once, so an invalid configuration would stop all backups and alarms. */}}
 {{- $isWanted := and (eq .Values.mode "agent") (gt (int .Values.replicas) 0) (ne (toString .Values.checkBeforeUpgrade) "false") }}
-{{- /* The hook's pod cannot use a service account that only this upgrade makes. */}}
+{{- /* The hook's pod cannot use a service account that this upgrade has yet to create. */}}
 {{- $lacksAccount := and (include "relight.makesServiceAccount" .) (not (lookup "v1" "ServiceAccount" (include "relight.namespace" .) (include "relight.serviceAccount" .))) }}
 {{- if and $isWanted (not $lacksAccount) }}
 {{- $name := printf "%s-check" (include "relight.name" .) }}
