@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { parse } from "yaml";
 import { Metrics } from "../../src/agent/http/metrics.ts";
-import { lesser } from "../../src/agent/notifications/messages.ts";
 import { RepositoryView } from "../../src/agent/repository-view.ts";
+import { warningKinds } from "../../src/agent/severity.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { MemoryStore } from "../../test/support/memory-store.ts";
 import { root } from "../project-root.ts";
@@ -78,8 +78,8 @@ describe("what is shipped for Prometheus and Grafana", () => {
     assert.deepEqual(
       [...rules.matchAll(/relight_alarms\{kind(..)"(.+)"/g)].map(([, operator, kinds]) => [operator, kinds]),
       [
-        ["!~", lesser.join("|")],
-        ["=~", lesser.join("|")],
+        ["!~", warningKinds.join("|")],
+        ["=~", warningKinds.join("|")],
       ],
     );
   });

@@ -23,7 +23,7 @@ export function agentLeases(store: Store, shard: Shard | undefined, report: Repo
     optionalLease(new Lease(place, holder), store, ({ message, hint }) =>
       report(
         "warning",
-        `running without a lease, so a standby agent could become active at the same time: ${message}`,
+        `failed to acquire or renew the leader lease; continuing without it, so two agents may be active at once: ${message}`,
         hint,
       ),
     );

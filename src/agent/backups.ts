@@ -267,7 +267,7 @@ export class Backups {
     for (const failure of failures.slice(0, failuresSaid))
       report("backup-failed", `failed to back up ${failure.text}`, undefined, streamDetails(failure));
     const more = failures.length - failuresSaid;
-    if (more > 0) report("backup-failed", `${countText(more, "more backup failure")} not shown`);
+    if (more > 0) report("backup-failed", `${countText(more, "additional backup failure")} not shown`);
     if (isWhole) await this.#sendHeartbeat(backup);
     return failures.length === 0;
   }

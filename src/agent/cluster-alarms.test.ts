@@ -67,7 +67,7 @@ describe("an alarm about the cluster", () => {
     const raised = alarms.open([], 60_000);
     alarms.see(sightOf({ servers: three, streams: electing }), 80_000);
     assert.deepEqual(idsOf(alarms.open(raised, 80_000)), ["cluster meta meta"]);
-    assert.doesNotMatch(alarms.open(raised, 80_000)[0]?.text ?? "", /do not answer/);
+    assert.doesNotMatch(alarms.open(raised, 80_000)[0]?.text ?? "", /unreachable/);
     alarms.see(emptied, 100_000);
     assert.deepEqual(idsOf(alarms.open(raised, 100_000)), ["cluster disk n3"]);
   });
@@ -76,15 +76,15 @@ describe("an alarm about the cluster", () => {
     const alarms = new ClusterAlarms();
     alarms.see(down, 0);
     const { lasting } = alarmChanges([], alarms.open([], 60_000), "2026-01-01T12:00:00Z");
-    assert.match(lasting[0]?.text ?? "", /n3 does not answer/);
+    assert.match(lasting[0]?.text ?? "", /n3 is unreachable/);
     const full = {
       n3: { jetstream: { ...knownOr(sketchServer("n3").jetstream, null), enabled: false } as ObservedJetStream },
     };
     alarms.see(sightOf({ servers: three, streams: withoutN3, server: full }), 80_000);
     const changes = alarmChanges(lasting, alarms.open(lasting, 80_000), "2026-01-01T12:01:00Z");
     assert.deepEqual([changes.began, changes.ended], [[], []]);
-    assert.match(changes.lasting[0]?.text ?? "", /^JetStream is off on n3/);
-    assert.match(changes.lasting[0]?.hint ?? "", /^Free or repair/);
+    assert.match(changes.lasting[0]?.text ?? "", /^JetStream is disabled on n3/);
+    assert.match(changes.lasting[0]?.hint ?? "", /^Free up or repair/);
   });
 
   it("begins at once for a server with an empty disk, has one command, and lasts while its streams are restored", () => {

@@ -80,7 +80,7 @@ describe("an agent that follows", () => {
       await has(100);
       const seen = agent.lines.length;
       await purgeStream(server.nc, "S", {});
-      await agent.says("following", /S is (polled|followed)/, seen);
+      await agent.says("following", /S is (polled|backed up in real time)/, seen);
       await story.publish("S", 5);
       await has(105);
 

@@ -105,7 +105,7 @@ export class Following {
     // After a reload or a takeover, the next follower goes on at once.
     const unstored = await follower.run(signal, () => end?.signal.aborted === true);
     view.unmoved = undefined;
-    if (unstored) report("trouble", `continuous backup: ${unstored.message}`, unstored.hint);
+    if (unstored) report("trouble", `continuous backup error: ${unstored.message}`, unstored.hint);
     if (end?.signal.aborted) end.unstored = unstored;
   }
 
@@ -197,6 +197,6 @@ export class Following {
     const { code, message, hint } = asRelightError(error);
     // The scheduler then reads the repository, and has it opened with the new key.
     if (code === "WRONG_KEY") this.#context.view.outdate();
-    if (!this.#context.signal.aborted) this.#context.report("trouble", `continuous backup: ${message}`, hint);
+    if (!this.#context.signal.aborted) this.#context.report("trouble", `continuous backup error: ${message}`, hint);
   };
 }

@@ -91,7 +91,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     });
     await prepared.runUntil(/^backup: /m);
     assert.deepEqual((await readRecordedPolicy(story.repository))?.perStream, [{ match: "ORDERS", yearly: 7 }]);
-    assert.match(prepared.log.join("\n"), /^warning: .*1\.2\.0 and earlier will refuse/m);
+    assert.match(prepared.log.join("\n"), /^warning: .*1\.2\.0 and earlier cannot open/m);
     assert.match(written.join(" "), /^snapshots\/99991231\S+ reports\/\S+-retention-policy /);
   });
 
@@ -107,7 +107,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     const count = (kind: string): number => scheduler.log.filter((line) => line.startsWith(`${kind}: `)).length;
     await eventually(() => assert.equal(count("alarm"), count("alarm-ended")));
     hangs = true;
-    await scheduler.runUntil(/alarm: .* Cause: .* did not respond/).finally(release);
+    await scheduler.runUntil(/alarm: .* been backed up.* Cause: .* did not respond/).finally(release);
   });
 
   it("raises an alarm if it could never read the repository", async () => {

@@ -11,7 +11,11 @@ import { SizeMeter } from "./size-meter.ts";
 
 it("the repository is measured after its first backup, then hourly and on request", async (t) => {
   const repository = await Repository.init(new MemoryStore(), undefined);
-  const packs = t.mock.method(repository, "packs", async () => [{ bytes: 3 }, { bytes: 4 }] as readonly PackObject[]);
+  const packs = t.mock.method(
+    repository,
+    "packs",
+    async () => [3, 4].map((bytes) => ({ bytes }) as PackObject) as readonly PackObject[],
+  );
   const view = new RepositoryView(repository);
   let now = 0;
   const clock = { ...systemClock, monotonic: () => now };

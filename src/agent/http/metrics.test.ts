@@ -4,8 +4,8 @@ import { MemoryStore } from "../../../test/support/memory-store.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { Repository } from "../../repository/repository.ts";
 import { foldIncidents } from "../notifications/fold-alarms.ts";
-import { severityOf } from "../notifications/messages.ts";
 import { RepositoryView } from "../repository-view.ts";
+import { severityOf } from "../severity.ts";
 import { Metrics, waitingMetrics } from "./metrics.ts";
 import { ProcessMetrics } from "./process-metrics.ts";
 

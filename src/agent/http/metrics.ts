@@ -6,8 +6,8 @@ import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts"
 import { replicaChecks } from "../../maintenance/overview/replica-checks.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import { visibleText } from "../../text/visible-text.ts";
-import { severityOf } from "../notifications/messages.ts";
 import type { RepositoryView } from "../repository-view.ts";
+import { severityOf } from "../severity.ts";
 import { ProcessMetrics } from "./process-metrics.ts";
 
 export interface MetricsSource {

@@ -65,7 +65,7 @@ describe("the delivery of alarms", () => {
     const got = (at: string) => hooks.calls.filter(({ path }) => path === at).map(({ body }) => JSON.parse(body));
     assert.deepEqual(
       got("/slack").map(({ text }) => /^\S+ (.*? more)/.exec(text)?.[1]),
-      ["", "over: "].map((over) => `${over}319 streams vanished: S0, S1, S10 and 316 more`),
+      ["", "Resolved: "].map((over) => `${over}319 streams disappeared: S0, S1, S10 and 316 more`),
     );
     assert.deepEqual(
       got("/webhook").map((news) => news.began.length + news.ended.length),

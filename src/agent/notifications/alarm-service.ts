@@ -9,9 +9,10 @@ import {
 import { systemClock } from "../../system/clock.ts";
 import type { Report } from "../job-context.ts";
 import { streamDetails } from "../log-details.ts";
+import { severityOf } from "../severity.ts";
 import { alarmsInMessage, type Channel } from "./channels.ts";
 import { foldIncidents } from "./fold-alarms.ts";
-import { severityOf, shortForm } from "./messages.ts";
+import { shortForm } from "./messages.ts";
 
 interface Queue {
   readonly channel: Channel;

@@ -1,4 +1,4 @@
-import { type AlarmChanges, causedBy, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import { type AlarmChanges, causedBy, isTailRestore, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 
@@ -59,8 +59,8 @@ type Words = Pick<RaisedAlarm, "text" | "cause" | "hint" | "incident" | "code">;
 function ofIncident(group: Group): Words {
   const [{ toldAs, text, hint, incident }] = group;
   // The code determines the severity.
-  const isTailRestore = group.every(({ code }) => code === "tail");
-  return { text: toldAs?.text ?? text, hint, incident, ...(isTailRestore && { code: "tail" }) };
+  const isWarning = group.every(isTailRestore);
+  return { text: toldAs?.text ?? text, hint, incident, ...(isWarning && { code: "tail" }) };
 }
 
 function ofAccounts(group: Group): Words {

@@ -5,6 +5,7 @@ import { countText, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { hourMs } from "../../time/duration.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
+import { severityOf } from "../severity.ts";
 
 /** `served`: the address at which this agent serves its page. `siteName`: set if other sites may share the receivers. */
 export function alarmOrigin(settings: AgentSettings, served: string, siteName = settings.siteName): AlarmOrigin {
@@ -27,20 +28,6 @@ export interface SentNews {
   readonly began: readonly SentAlarm[];
   readonly ended: readonly SentAlarm[];
 }
-
-/** These can wait until the morning; deploy/prometheus says the same. */
-export const lesser: readonly AlarmKind[] = [
-  "not-covered",
-  "slow-restore",
-  "no-drill",
-  "no-verification",
-  "no-copy",
-  "no-retention",
-];
-
-/** A tail restore is the operator's own choice, so it pages nobody. */
-export const severityOf = ({ kind, code }: Pick<SentAlarm, "kind" | "code">): "warning" | "critical" =>
-  code === "tail" || lesser.some((one) => one === kind) ? "warning" : "critical";
 
 /** Longer messages are cut by Slack, and read by nobody. The sizes are characters, and leave room for the last lines. */
 const most = { alarms: 20, all: 3_000, text: 1_200, hint: 1_600, name: 200 };
