@@ -49,12 +49,13 @@ export class RestoreDrillPrinter {
         return;
       case "restored":
         this.#restored += 1;
-        this.#logProgress(`Restored ${this.#restored} of ${countText(this.#streams, "stream")}`);
+        this.#logProgress(this.#restoredText);
         return;
       case "read":
         this.#logProgress(`Verified ${countText(event.messages, "older message")} in ${event.stream}`);
         return;
       case "restarted":
+        this.#out.line(`  ${this.#restoredText}`);
         this.#out.begin(
           this.#servers === 1 ? "Killing and restarting the server" : "Killing and restarting the servers",
         );
@@ -91,6 +92,10 @@ export class RestoreDrillPrinter {
     );
     const estimate = streams.reduce((sum, one) => sum + wholeSeconds(one) - one.restoreSeconds, seconds.restore);
     if (partial) this.#out.line(`Estimated time for a full restore: ${formatSeconds(estimate)}`);
+  }
+
+  get #restoredText(): string {
+    return `Restored ${this.#restored} of ${countText(this.#streams, "stream")}`;
   }
 
   #logProgress(text: string): void {
