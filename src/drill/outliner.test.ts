@@ -36,7 +36,7 @@ describe("outlines of streams", () => {
 
   it("tell where a message has changed", () => {
     const [difference = "", ...others] = compareOutlines(before, outlineOf(payloads.with(150, "x")));
-    const [, first, last] = /^changed: one or more of the messages (\d+) to (\d+)$/.exec(difference) ?? [];
+    const [, first, last] = /^changed: at least one message in sequences (\d+) to (\d+)$/.exec(difference) ?? [];
     assert.ok(Number(first) <= 151 && 151 <= Number(last), difference);
     assert.deepEqual(others, []);
   });

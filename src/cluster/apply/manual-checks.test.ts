@@ -32,7 +32,7 @@ describe("what a person has to check after a step", () => {
       asked.map(({ step }) => step),
       ["ask:consumer:APP/ONE > late"],
     );
-    assert.match(asked[0]?.text ?? "", /late had acknowledged up to 5, but it is not in the backup/);
+    assert.match(asked[0]?.text ?? "", /late \(ack floor: 5\) is not in the backup/);
     assert.match(asked[0]?.hint ?? "", /opt_start_seq 6/);
   });
 

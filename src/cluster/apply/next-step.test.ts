@@ -151,8 +151,8 @@ describe("the next step", () => {
     const { step, left } = nextStep(planOf(blocked), all);
     assert.equal(step, null);
     const removal = left.find((one) => one.step === "peer-remove:n3");
-    assert.match(removal?.text ?? "", /every replica would be lost/);
-    assert.match(removal?.hint ?? "", /give a backup that reaches that far/);
+    assert.match(removal?.text ?? "", /all replicas would be lost/);
+    assert.match(removal?.hint ?? "", /--allow-loss APP\/ONE/);
   });
 
   it("needs a confirmation if it cannot be undone or decides which data survives", () => {

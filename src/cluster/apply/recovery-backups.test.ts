@@ -121,5 +121,5 @@ it("a backup whose messages have all expired is refused, and is not called damag
   const aged = { ...request, clusterState: { ...request.clusterState, later } };
   const { damaged, refused } = await available.secure(stepOf(first, "peer-remove:n3"), planCluster(request), aged, {});
   assert.deepEqual(damaged, []);
-  assert.match(refused.map(({ text }) => text).join(), /max_age would remove/);
+  assert.match(refused.map(({ text }) => text).join(), /max_age/);
 });

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { candidates } from "../plan/candidates.ts";
+import { anyServer, candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
@@ -45,7 +45,7 @@ export function requireCandidate(view: View, stream: StreamHealth, block: Block,
 
 /** "a server with the tags ssd", from the `need` of {@link candidates}. */
 export const serverRequirement = (need: string | undefined): string =>
-  need === undefined || need.startsWith("any server") ? "another server" : `a server ${need}`;
+  need === undefined || need === anyServer ? "another server" : `a server ${need}`;
 
 /** For a person: the servers that could take the replica. */
 export function possibleServers(view: View, stream: StreamHealth): string {

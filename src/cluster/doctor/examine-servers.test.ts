@@ -118,7 +118,7 @@ const cases: readonly DoctorCase[] = [
     background: { ledger: remembered({ removedAt: "2025-12-31T00:00:00Z" }) },
     id: "D14",
     severity: "info",
-    evidence: /^n3 was removed on 2025-12-31 00:00:00 UTC and is a member again/,
+    evidence: /^n3 was removed at 2025-12-31 00:00:00 UTC and rejoined/,
   },
   {
     title: "a removed server that is back without being a member",
@@ -126,7 +126,7 @@ const cases: readonly DoctorCase[] = [
     background: { ledger: remembered({ removedAt: "2025-12-31T00:00:00Z" }) },
     id: "D14",
     severity: "critical",
-    evidence: /^n3 was removed on 2025-12-31 00:00:00 UTC and is back under its old name: it is not a member/,
+    evidence: /^n3 was removed at 2025-12-31 00:00:00 UTC and is running again outside the meta group/,
   },
   {
     title: "a server with very many groups",

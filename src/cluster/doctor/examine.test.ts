@@ -92,7 +92,7 @@ const cases: readonly DoctorCase[] = [
     later: withStream({ peers: [sketchPeer("+n1"), sketchPeer("+n2")] }),
     id: "D7",
     severity: "warning",
-    evidence: /^APP > S: it has 2 of 3 replicas$/,
+    evidence: /^APP > S: only 2 of 3 replicas assigned$/,
   },
   {
     title: "a change that is stuck",
@@ -106,7 +106,7 @@ const cases: readonly DoctorCase[] = [
     later: withStream({ leader: null, claimants: [] }),
     id: "D8",
     severity: "critical",
-    evidence: /^APP > S: 3 of 3 replicas are up, but none of them leads$/,
+    evidence: /^APP > S: 3 of 3 replicas online, but no leader is elected$/,
   },
   {
     title: "a consumer without a leader",
@@ -198,7 +198,7 @@ const cases: readonly DoctorCase[] = [
     background: { ledger: remembered({}) },
     id: "D10",
     severity: "warning",
-    evidence: /^APP\/S was there on .* but does not exist any more$/,
+    evidence: /^APP\/S no longer exists \(last seen at .*\)$/,
   },
   {
     title: "a consumer that went back",
@@ -206,7 +206,7 @@ const cases: readonly DoctorCase[] = [
     background: { ledger: mergeLedger(emptyLedger, sketchClusterState(withStream({ consumers: [consumer] }))) },
     id: "D10",
     severity: "warning",
-    evidence: /^consumer APP\/S > billing had acknowledged up to 5, but is at 0 now$/,
+    evidence: /^the ack floor of consumer APP\/S > billing rolled back from 5 to 0$/,
   },
   {
     title: "a stream whose content nobody could read",

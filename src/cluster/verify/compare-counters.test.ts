@@ -36,7 +36,7 @@ describe("compareCounters", () => {
   it("finds a replica whose counters differ in both probes", () => {
     const found = compare(probeOf([replica("n1"), replica("n2", 10, 9), replica("n3")]));
     assert.equal(found.verdict, "damaged");
-    assert.equal(found.reason, "n2 has 9 messages, but its leader has 10");
+    assert.equal(found.reason, "n2 has 9 messages, but the leader has 10");
     assert.deepEqual(verdicts(found), { n1: "proven", n2: "damaged", n3: "proven" });
   });
 
@@ -60,9 +60,9 @@ describe("compareCounters", () => {
 
   it("finds a follower that has more than its leader, and lost messages", () => {
     const ahead = compare(probeOf([replica("n1", 0), replica("n2", 500), replica("n3", 0)]));
-    assert.equal(ahead.reason, "n2 ends at 500, but its leader n1 at 0");
+    assert.equal(ahead.reason, "n2 is at sequence 500, ahead of leader n1 at 0");
     const lost = compare(probeOf([replica("n1"), replica("n2"), replica("n3", 10, 10, 3)]), null);
-    assert.equal(lost.reason, "n3 reports that 3 of its messages are lost");
+    assert.equal(lost.reason, "n3 reports 3 lost messages");
   });
 
   it("finds a server that answers but lacks its replica in both probes", () => {

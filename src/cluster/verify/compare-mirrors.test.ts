@@ -37,7 +37,7 @@ it("finds mirrors that are ahead or have other messages, and no mirror that only
   assert.deepEqual(
     found.map(({ stream, text }) => `${stream}: ${text}`),
     [
-      "AHEAD_MIRROR: it ends at 30, but its origin AHEAD at 5, so it will miss the next 25 messages",
+      "AHEAD_MIRROR: the mirror is at sequence 30, ahead of origin stream AHEAD at 5, and will miss the next 25 messages",
       "OTHER_MIRROR: message 30 differs from origin stream OTHER",
     ],
   );

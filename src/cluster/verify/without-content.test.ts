@@ -40,7 +40,10 @@ describe("a stream whose content cannot be read", () => {
   it("CV-06: is damaged if its counters say so, and the report still says that its content was not read", () => {
     const queue = withoutContent(counted(50, 50, 60), reason);
     assert.equal(queue.verdict, "damaged");
-    assert.match(queue.reason, /^n3 ends at 60, but its leader n1 at 50; the messages were not read: a work queue/);
+    assert.match(
+      queue.reason,
+      /^n3 is at sequence 60, ahead of leader n1 at 50; the messages were not read: a work queue/,
+    );
     assert.deepEqual(
       queue.replicas.map(({ verdict }) => verdict),
       ["unproven", "unproven", "damaged"],

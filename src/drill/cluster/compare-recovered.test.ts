@@ -71,13 +71,13 @@ describe("the comparison of a drill", () => {
   it("finds consumers that are missing, silent, unexpected, or at another position", () => {
     assert.deepEqual(differences({ consumers: [] }), ['consumer "billing" is missing']);
     assert.deepEqual(differences({ consumers: [], silentConsumers: ["billing"] }), [
-      'consumer "billing" does not answer',
+      'consumer "billing" did not respond',
     ]);
     assert.deepEqual(differences({ consumers: [consumer("billing", 3, 2), consumer("other", 0, 0)] }), [
-      'consumer "other" was not there before',
+      'consumer "other" did not exist before',
     ]);
     assert.deepEqual(differences({ consumers: [consumer("billing", 0, 0)] }), [
-      'consumer "billing" is behind where it was (delivered 3 → 0, ack floor 2 → 0, unacknowledged 1 → 0); some messages will be delivered again',
+      'consumer "billing" is behind its previous position (delivered 3 → 0, ack floor 2 → 0, unacknowledged 1 → 0), so some messages will be redelivered',
     ]);
   });
 
@@ -86,7 +86,7 @@ describe("the comparison of a drill", () => {
     const restored = compareRecovered(content(), after, { added: [], restored: true });
     assert.deepEqual(restored.differences, []);
     assert.deepEqual(restored.notes, [
-      'consumer "billing" resumes at its acknowledgement floor: 1 message delivered again',
+      'consumer "billing" will resume from its ack floor, so 1 message will be redelivered',
     ]);
     assert.equal(compareRecovered(content(), after, kept).differences.length, 1);
     assert.equal(differences({ consumers: [consumer("billing", 1, 1)] }, { added: [], restored: true }).length, 1);
@@ -94,6 +94,6 @@ describe("the comparison of a drill", () => {
 
   it("finds a stream with fewer replicas than before", () => {
     const info = { config: { name: "ORDERS", num_replicas: 1 }, state: { first_seq: 1 } } as StreamInfo;
-    assert.deepEqual(differences({ info }), ["its configuration differs: num_replicas: 3 → 1"]);
+    assert.deepEqual(differences({ info }), ["the stream configuration differs: num_replicas: 3 → 1"]);
   });
 });

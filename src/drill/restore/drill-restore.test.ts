@@ -70,10 +70,10 @@ describe("a restore drill", () => {
     const { passed, streams } = await drill(story.repository);
     const of = (name: string): DrilledStream => streams.find(({ stream }) => stream === name) ?? assert.fail(name);
     assert.ok(!passed);
-    assert.match(String(of("MIRROR").differences), /cannot restore the messages of a mirror in memory/);
+    assert.match(String(of("MIRROR").differences), /cannot restore the messages of a mirror with memory storage/);
     assert.deepEqual([of("BRIEF").differences, of("BRIEF").messages], [[], 10]);
     assert.deepEqual([of("LONG").differences, of("CACHE").differences, of("CACHE").messages], [[], [], 10]);
-    assert.match(String(of("CACHE").notes), /get the time of the restore/);
+    assert.match(String(of("CACHE").notes), /get new timestamps/);
   });
 
   it("counts the messages that have expired since the backup", () => {

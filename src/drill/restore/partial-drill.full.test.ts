@@ -110,7 +110,7 @@ describe("a drill of streams that do not fit", () => {
           [name, read.messages + restored.messages, read.bytes + restored.bytes],
           [name, state.messages, state.bytes],
         );
-        assert.doesNotMatch(String(notes), /not whole|as requested/);
+        assert.doesNotMatch(String(notes), /is damaged|as requested/);
       }
     });
   }
@@ -126,7 +126,7 @@ describe("a drill of streams that do not fit", () => {
     test.mock.method(systemClock, "now", () => Date.now() + 2 * 3_600_000);
     const report = await drill(story);
     assert.match(String(of(report, "BRIEF").notes), /a restore would drop 768 of 768 messages/);
-    assert.match(String(of(report, "OBJ_FILES").notes), /object "old" is not whole/);
+    assert.match(String(of(report, "OBJ_FILES").notes), /object "old" is damaged/);
     assert.doesNotMatch(String(of(report, "OBJ_FILES").notes), /object "new"/);
   });
 
@@ -172,6 +172,6 @@ describe("a drill of streams that do not fit", () => {
     await story.backUp();
     test.mock.method(process, "constrainedMemory", () => 20 * mebibyte);
     const { differences } = of(await drill(story, { serverVersion: "2.10" }), "CACHE");
-    assert.match(String(differences), /^a full restore of the stream would fail: .* sequences without a message/);
+    assert.match(String(differences), /^a full restore of the stream would fail: .*too many deleted sequence numbers/);
   });
 });

@@ -57,7 +57,7 @@ for (const version of testedVersions(["2.10"], "2.9")) {
       const early = await scene.plan();
       if (version === "2.10") {
         assert.equal(early.outlook, "hold", JSON.stringify(early.steps));
-        assert.match(early.summary, new RegExp(`more than one server may lead .*APP/THREE: .*${server.name}`));
+        assert.match(early.summary, new RegExp(`APP/THREE may have multiple leaders: .*${server.name}`));
       }
       await scene.probe(({ accounts }) => {
         const streams = accounts.flatMap((account) => account.streams);

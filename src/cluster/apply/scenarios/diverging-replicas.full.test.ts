@@ -107,7 +107,10 @@ for (const version of ["2.9", "2.10", "2.15"]) {
       const outcome = await scene.recover({}, { maxWaitMs: 60_000 });
       assert.deepEqual(outcome.steps, []);
       assert.equal(outcome.left[0]?.step, "ask:full:APP/THREE", JSON.stringify(outcome.left));
-      assert.match(outcome.left[0]?.hint ?? "", /Give n3 more storage, .*stream cluster peer-remove THREE n3/);
+      assert.match(
+        outcome.left[0]?.hint ?? "",
+        /Increase the free storage on n3, .*stream cluster peer-remove THREE n3/,
+      );
       await replace(scene, "n3");
       // If a consumer's leader was behind the stream, it counted too few pending messages.
       await scene.assertSame("THREE", { consumerState: ["num_pending"] });

@@ -69,10 +69,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         while (existsSync(home("FIRST")) || existsSync(home("SECOND"))) await sleep(500);
         const blank = await scene.recover();
         assert.equal(blank.status, "left", blank.summary);
-        assert.match(
-          blank.plan?.notes.join() ?? "",
-          /neither the cluster nor the ledger knows: FIRST and SECOND\. .*--restore/,
-        );
+        assert.match(blank.plan?.notes.join() ?? "", /only in backups: FIRST and SECOND\. .*--restore/);
         const outcome = await scene.recover({ restore: ["APP/FIRST", "APP/SECOND"] });
         assertRecovered(outcome);
         assert.deepEqual(stepsDone(outcome), ["restore:APP/FIRST", "restore:APP/SECOND"]);
@@ -95,10 +92,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await deleteStream(await scene.connect(), "SECOND");
       const stuck = await scene.recover({}, { maxWaitMs: 5_000 });
       assert.deepEqual(stuck.steps, []);
-      assert.match(
-        JSON.stringify(stuck.left),
-        /restore:APP\/SECOND.*cannot tell whether a person did this or the stream was lost/,
-      );
+      assert.match(JSON.stringify(stuck.left), /restore:APP\/SECOND.*may be intentional or data loss/);
       const outcome = await scene.recover({ restore: ["APP/SECOND"] });
       assertRecovered(outcome);
       assert.deepEqual(stepsDone(outcome), ["restore:APP/SECOND", "scale-up:APP/SECOND"]);

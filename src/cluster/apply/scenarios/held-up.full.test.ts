@@ -105,7 +105,7 @@ describe("a recovery that is held up", () => {
     const outcome = await on.recover({ gone: ["n2", "n3"] }, { backups: [on.at("all")] }, { onEvent: showEvent });
     assert.ok(stepsDone(outcome).includes("peer-remove:n3"), outcome.summary);
     assert.deepEqual(
-      outcome.left.map(({ text }) => /Needed: 2 more servers/.test(text)),
+      outcome.left.map(({ text }) => /Add 2 servers/.test(text)),
       [true],
       JSON.stringify(outcome.left),
     );

@@ -88,7 +88,7 @@ describe("a mirror that loses its last replica", () => {
       assert.notEqual(tried.status, "refused", tried.summary);
       return tried;
     });
-    assert.match(outcome.step?.risk ?? "", /^stop the workers of APP\/COPY first/);
+    assert.match(outcome.step?.risk ?? "", /^stop the consumer applications of APP\/COPY first/);
     assert.match(outcome.left[0] ?? "", /^APP\/COPY was lost/, outcome.summary);
     assert.deepEqual(await leftByNextRun(scene, dead), []);
   });

@@ -97,7 +97,7 @@ for (const version of scenarioVersions(["2.14"], [])) {
       const nc = await scene.connect();
       const stuck = await scene.recover({ gone: dead });
       assert.deepEqual([...stepsDone(stuck)].sort(), ["back-up-first:APP/ONE", "salvage:APP/THREE"], stuck.summary);
-      assert.match(stuck.left.map(({ hint }) => hint).join(), /all the old names.*relight account restore/);
+      assert.match(stuck.left.map(({ hint }) => hint).join(), /each original name.*relight account restore/);
       const { newBackups } = recoveryPlaces(scene.ledger);
 
       await Promise.all(dead.map((name) => scene.cluster.node(name).launch()));

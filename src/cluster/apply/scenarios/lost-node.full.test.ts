@@ -82,7 +82,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
       else {
         assert.equal(outcome.status, "failed", outcome.summary);
         assert.equal(outcome.steps.at(-1)?.error?.code, "RESTORE_REFUSED");
-        assert.match(outcome.steps.at(-1)?.risk ?? "", /until every server was restarted/);
+        assert.match(outcome.steps.at(-1)?.risk ?? "", /until all servers are restarted/);
         await scene.cluster.discard(dead);
         for (const server of scene.cluster.servers) {
           await server.restart();

@@ -54,11 +54,11 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
       const { light, reason } = await eventually(async () => {
         const verdict = await scene.statusOf(dead);
         // A member is unhealthy until it has heard from the meta leader.
-        assert.match(verdict.reason, /under its old name/);
+        assert.match(verdict.reason, /was removed at .* and /);
         return verdict;
       });
-      const again = /is a member again under its old name/.test(reason);
-      assert.ok(again ? version !== "2.15" : /is back under its old name/.test(reason), reason);
+      const again = /rejoined under the same name without/.test(reason);
+      assert.ok(again ? version !== "2.15" : /outside the meta group|with JetStream disabled/.test(reason), reason);
       assert.equal(light, again ? "yellow" : "red");
       const outcome = await scene.recover({}, { maxWaitMs: 30_000 });
       assert.deepEqual(stepsDone(outcome), []);

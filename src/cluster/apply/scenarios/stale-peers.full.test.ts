@@ -49,7 +49,7 @@ for (const version of ["2.10", "2.15"]) {
       const replaced = !replaces && running.status === "whole";
       if (!replaced) {
         assert.equal(step, `ask:removed:${removed}`, running.summary);
-        assert.match(`${text} ${hint}`, /has replicas of APP\/FIRST and APP\/SECOND .*Stop it/);
+        assert.match(`${text} ${hint}`, /with replicas of APP\/FIRST and APP\/SECOND .*Stop/);
       }
       await scene.cluster.node(removed).terminate("SIGTERM");
       const outcome = await scene.recover({}, { from });

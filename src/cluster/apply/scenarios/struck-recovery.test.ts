@@ -74,9 +74,9 @@ describe("a recovery during which more goes wrong", () => {
     // The mirror was deleted, so it comes back although its origin is still missing.
     assert.ok(done.includes("restore:APP/COPY"), said);
     const [copied = "", flow = "", owed = "", ...more] = outcome.left.map(({ text }) => text);
-    assert.match(copied, /^APP\/COPY was lost, and began to copy/);
+    assert.match(copied, /^APP\/COPY was lost and restarted copying/);
     assert.match(flow, /^APP\/COPY mirrors APP\/ONE/);
-    assert.match(owed, /^APP\/ONE: .* \(400 messages\) is still to be restored$/);
+    assert.match(owed, /^APP\/ONE: .* \(400 messages\) has not been restored yet$/);
     assert.deepEqual(more, []);
 
     await on.session.api.deleteStream("RIVAL");

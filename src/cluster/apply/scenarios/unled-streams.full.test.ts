@@ -89,10 +89,10 @@ for (const version of ["2.10", "2.15"]) {
       assert.deepEqual(stepsDone(outcome), ["step-down:APP/FIVE > work"], outcome.summary);
       const [{ step = "", hint = "" } = {}] = outcome.left;
       assert.equal(step, "ask:consumer:APP/FIVE > work");
-      assert.match(hint, /reach each other.*opt_start_seq 31/);
+      assert.match(hint, /Check the network.*opt_start_seq 31/);
       // 2.15 does not answer this request while the group has no leader.
       const scales = version !== "2.15";
-      assert.equal(/num_replicas to 1 and back/.test(hint), scales);
+      assert.equal(/num_replicas to 1, then back/.test(hint), scales);
       const outside = await scene.connect(...from);
       const scale = (num_replicas: number): Promise<unknown> => {
         const body = { stream_name: "FIVE", config: { ...config, num_replicas } };
