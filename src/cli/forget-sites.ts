@@ -5,6 +5,7 @@ import { type SuggestedCommand, suggested } from "../hints/shell-command.ts";
 import { findGoneStreams } from "../maintenance/release/release-stream.ts";
 import { describeLogRest } from "../maintenance/retention/describe-log-rest.ts";
 import { describeRules } from "../maintenance/retention/describe-rules.ts";
+import { withoutContradictions } from "../maintenance/retention/lasting-log-rest.ts";
 import {
   type ConfiguredPolicy,
   hasStreamRules,
@@ -228,6 +229,6 @@ async function forgetInSite(
     dryRun,
     overrideCommand: (stream) => suggested`relight forget --stream ${shownNames().inText(stream)} ${{ typed }}`,
   });
-  for (const text of describeLogRest(result.log)) printWarning(`${text}.\n`);
+  for (const text of describeLogRest(withoutContradictions(result.log))) printWarning(`${text}.\n`);
   return report;
 }

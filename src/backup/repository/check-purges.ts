@@ -108,7 +108,7 @@ export async function checkPurges(context: StoreContext, stream: ReadStream): Pr
     subjects: audit.subjects,
     followedAt,
   };
-  const text = `it ${auditText(audit)}`;
+  const text = `the stream ${auditText(audit)}`;
   const pinned = { ...kept, isContinued: true, reason: text, purge };
   return { auditedUntil, loss: { note: { code: "messages-lost", text, backupAt, audit }, pinned } };
 }

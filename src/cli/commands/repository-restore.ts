@@ -122,7 +122,7 @@ export function registerRepositoryRestore(parent: Command): void {
             ...settings,
             call: (context) => restoreOne(context, named, flags),
             exitCode: (restored) => exitCodeOfEnd(restored, exitCodeOfRestore(restored.results)),
-            renderer: accountRenderer(timesPrinter(named.typed), dryRun, flags.lost !== undefined),
+            renderer: accountRenderer(timesPrinter(named.typed), dryRun, flags.ifExists === "merge"),
           });
     },
   );

@@ -1,5 +1,3 @@
-import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { countText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 
 /** Prints lines under headings. */
@@ -26,16 +24,5 @@ export class Chapters {
 
   bold(text: string): string {
     return paint("bold", text, this.#color);
-  }
-
-  /** What a drill found of one stream. */
-  comparison({ stream, messages, consumers, differences, notes }: StreamComparison): void {
-    const name = stream.padEnd(8);
-    const same = notes.length === 0 ? "identical" : "identical except as noted";
-    const found =
-      differences.length === 0
-        ? [`  ✓ ${name}  ${countText(messages, "message")}, ${countText(consumers, "consumer")}: ${same}`]
-        : [`  ✗ ${name}  ${this.bold("differs")}`, ...differences.map((text) => `      ${text}`)];
-    for (const line of [...found, ...notes.map((text) => `      ${text}`)]) this.line(line);
   }
 }

@@ -28,11 +28,11 @@ type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | 
 export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
   (shard?.exitCode ?? alone) || (isPartial ? ExitCode.incomplete : ExitCode.ok);
 
-/** Renders `relight restore` into one account. `isIncident`: many streams get one plan and one result. */
+/** Renders `relight restore` into one account. A merge of many streams gets one plan and one result. */
 export function accountRenderer(
   printTimes: PrintTimes,
   dryRun: boolean,
-  isIncident: boolean,
+  isMerge: boolean,
 ): Renderer<RestoredAccount, AccountEvent> {
   const summary = new RestoreSummary();
   const events = restoreEvents(printTimes, summary);
@@ -40,7 +40,7 @@ export function accountRenderer(
   return {
     ...events,
     eventText: (event, screen) => {
-      if (event.kind === "starting") isMany = isIncident && event.streams > fewMerges;
+      if (event.kind === "starting") isMany = isMerge && event.streams > fewMerges;
       if (isMany && event.kind === "asking") return printManyPlans(event.plans);
       const isDetail =
         event.kind === "result"

@@ -5,6 +5,8 @@ type NamedStep = Pick<PlanStep, "id" | "kind" | "target">;
 
 /** What a step changes: "n2", "APP/ORDERS", "APP/ORDERS > billing" or "APP/ORDERS on n2". */
 export function targetOf({ id, kind, target: { server, account, stream, consumer } }: NamedStep): string {
+  // The id of this kind contains wording that is frozen, so that saved plans stay valid.
+  if (kind === "add-node" && server === null) return "(any suitable server)";
   if (stream === null) return server ?? id.slice(kind.length + 1);
   const name = `${account}/${stream}${consumer === null ? "" : ` > ${consumer}`}`;
   return server === null ? name : `${name} on ${server}`;

@@ -44,6 +44,8 @@ function wrapLine(line: string, width: number): string {
   const widest = Math.max(0, ...wrapWords(text, 1).map((word) => stringWidth(word)));
   const indent = Math.max(Math.min(textStart, 2), Math.min(textStart, width - widest));
   const [begin = "", ...rest] = wrapWords(text, width - indent, first);
+  const isOnlyIndentation = (start + begin).trim() === "";
+  if (isOnlyIndentation && rest.length === 1) return start + rest.join("");
   return [(start + begin).trimEnd(), ...rest].join(`\n${" ".repeat(indent)}`);
 }
 

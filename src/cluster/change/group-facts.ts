@@ -3,6 +3,7 @@ import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { anyServer, candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
+import { serverRequirement } from "../plan/server-requirement.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { isCurrent } from "../state/observed-stream.ts";
@@ -42,10 +43,6 @@ export function requireCandidate(view: View, stream: StreamHealth, block: Block,
   const why = refusals.length > 0 ? ` (${refusals.join("; ")})` : "";
   block("no-candidate", `no other server can take the replica${why}${drops}`, `Add ${serverRequirement(need)}.`);
 }
-
-/** "a server with the tags ssd", from the `need` of {@link candidates}. */
-export const serverRequirement = (need: string | undefined): string =>
-  need === undefined || need === anyServer ? "another server" : `a server ${need}`;
 
 /** For a person: the servers that could take the replica. */
 export function possibleServers(view: View, stream: StreamHealth): string {

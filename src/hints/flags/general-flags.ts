@@ -6,7 +6,7 @@ export const generalFlags = {
   dryRun: { name: "--dry-run", help: "show what would be done without changing anything" },
   noProgress: { name: "--no-progress", help: "print log lines instead of a progress bar" },
   json: { name: "--json", short: "-j", help: "print the result as JSON" },
-  shard: { name: "--shard", value: "<i/n>", type: "shard", help: "process only shard i of n (i starts at 0)" },
+  shard: { name: "--shard", value: "<i/n>", type: "shard", help: "only shard i of n (i starts at 0)" },
   parallel: {
     name: "--parallel",
     value: "<n>",
