@@ -1,9 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { anyServer, candidates } from "../plan/candidates.ts";
+import { candidates, serverRequirement } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
-import { serverRequirement } from "../plan/server-requirement.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { isCurrent } from "../state/observed-stream.ts";

@@ -1,9 +1,8 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
-import { candidates } from "../plan/candidates.ts";
+import { candidates, serverRequirement } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
-import { serverRequirement } from "../plan/server-requirement.ts";
 import { viewOf } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { isMeant } from "../state/peer-id.ts";

@@ -1,7 +1,6 @@
 import { shortCommaList } from "../../text/text.ts";
 import { livingPeers } from "../diagnose/diagnose-stream.ts";
-import { candidates } from "../plan/candidates.ts";
-import { serverRequirement } from "../plan/server-requirement.ts";
+import { candidates, serverRequirement } from "../plan/candidates.ts";
 import { bareView, serversOfKind, type View } from "../plan/view.ts";
 import { allStreams, type ClusterState } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";

@@ -153,3 +153,7 @@ export function clusterOf(view: View, group: readonly string[]): string | null {
   }
   return view.request.ledger.servers.find(({ name }) => group.includes(name))?.cluster ?? null;
 }
+
+/** "a server with the tags ssd", from the `need` of {@link candidates}. */
+export const serverRequirement = (need: string | undefined): string =>
+  need === undefined || need === anyServer ? "another server" : `a server ${need}`;
