@@ -202,10 +202,10 @@ serviceMonitor:
 prometheusRule:
   enabled: false
   # How to forward the agent's alarms:
-  #   named: alerts such as RelightDataLoss for common alarms, and RelightAlarm for the rest.
-  #   generic: RelightAlarm for all alarms.
+  #   named: alerts such as RelightDataLoss for common alarms, and RelightAlarm for the rest. Recommended.
+  #   generic: RelightAlarm for all alarms. This is the default because existing routes may match on that name.
   #   none: use this if the agent notifies you directly, to avoid duplicate pages.
-  alarms: named
+  alarms: generic
   # Base URL of a hosted copy of Relight's docs/ directory. Adds a runbook_url annotation to each alert.
   runbookUrl: ""
   labels: {}
