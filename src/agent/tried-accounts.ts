@@ -24,20 +24,26 @@ export function triedUser(label: string, checks: readonly CheckResult[], isCover
   const covered = countCovered(listed, isCovered);
   const streams = countText(listed.streams.length, "stream");
   if (covered > 0) {
-    return [{ what: label, text: `account ${listed.account}, backs up ${covered} of ${streams}`, error: undefined }];
+    return [
+      {
+        what: label,
+        text: `${covered} of ${streams} in account ${listed.account} will be backed up`,
+        error: undefined,
+      },
+    ];
   }
   const hint =
     listed.streams.length > 0
-      ? "Correct `streams` and `exclude`."
-      : "Check the credentials: they may belong to another account.";
-  const message = `account ${listed.account} has ${streams}, and none is backed up`;
+      ? "Check `include` and `exclude` in the configuration file."
+      : "Check that the credentials belong to the intended account.";
+  const message = `no streams to back up in account ${listed.account} (found ${streams})`;
   return [
     failure(label, new RelightError("NO_STREAMS", message, { hint, context: { streams: listed.streams.length } })),
   ];
 }
 
 const noWayIn =
-  "Add `signing keys`, a `credentials command` or a user for it. With an auth callout, it needs a user that the callout puts into the account. Or list it under `exclude`.";
+  "Configure `signing_keys`, `credentials_command` or a user for this account, or add the account to `exclude`. With auth callout, configure a user that the callout assigns to the account.";
 
 /**
  * What `--check` says of all accounts. Only those that fail get a line of their own. `site`: undefined if the system
@@ -56,7 +62,10 @@ export function triedSite(
     if (account === undefined || error === undefined) return [];
     const text = names.inText(error.message);
     if (error.code === "SITE_INCOMPLETE") {
-      return failure(names.inText(account), new RelightError("TIMEOUT", text, { hint: "Check that it runs." }));
+      return failure(
+        names.inText(account),
+        new RelightError("TIMEOUT", text, { hint: "Check that the server is running." }),
+      );
     }
     const hint = error.code === "NO_CREDENTIALS" && !error.context.isUnproven ? noWayIn : error.hint;
     return failure(names.inText(`account ${account}`), new RelightError(error.code, text, { hint }));
@@ -68,8 +77,8 @@ export function triedSite(
   const ready = checks.flatMap(({ name, error, listed }) => (name === "permissions" && !error && listed) || []);
   const streams = ready.reduce((sum, listed) => sum + countCovered(listed, isCovered), 0);
   const readyNames = shortNameList(ready.map(({ account }) => names.nameOf(account)).sort());
-  const seen = `sees ${countText(survey.servers.length, "server")} and ${countText(survey.accounts.length, "account")}`;
-  const idle = failed.length > 0 ? seen : `${seen}, and has nothing to back up`;
-  const text = ready.length > 0 ? `${seen}; backs up ${countText(streams, "stream")} of ${readyNames}` : idle;
+  const seen = `found ${countText(survey.servers.length, "server")} and ${countText(survey.accounts.length, "account")}`;
+  const idle = failed.length > 0 ? seen : `${seen}; no streams to back up`;
+  const text = ready.length > 0 ? `${seen}; will back up ${countText(streams, "stream")} in ${readyNames}` : idle;
   return [{ what, text, error: undefined }, ...folded];
 }

@@ -20,8 +20,8 @@ export async function tryDrills(
   return [
     {
       what: "drills",
-      text: `this host has no nats-server${version ? ` ${version}` : ""}, so drills fail unless one can be downloaded`,
-      warning: `Put one on PATH, or try the download after the first backup: ${shellCommand`relight drill restore --agent-config ${file}`}`,
+      text: `nats-server${version ? ` ${version}` : ""} not found on this host; drills will fail unless the download succeeds`,
+      warning: `Add nats-server to PATH, or test the download after the first backup: ${shellCommand`relight drill restore --agent-config ${file}`}`,
       error: undefined,
     },
   ];

@@ -16,14 +16,20 @@ export interface Tried {
   readonly warning?: string | undefined;
 }
 
-const addReceiver = "Add `slack`, `alertmanager`, `webhook`, `command` or `subject` below `alarms`.";
+const addReceiver =
+  "Set `slack`, `alertmanager`, `webhook`, `command` or `subject` under `alarms` in the configuration file.";
 
 /** Empty if somebody gets the alarms. Pure. */
 export function missingReceiver({ alarms }: Pick<AgentSettings, "alarms">): readonly Tried[] {
   const { name: _name, link: _link, ...receivers } = alarms;
   if (Object.values(receivers).flat().some(Boolean)) return [];
   return [
-    { what: "alarms", text: "there is no receiver, so nobody is told of one", warning: addReceiver, error: undefined },
+    {
+      what: "alarms",
+      text: "no notification channel is configured, so alarms will not be sent",
+      warning: addReceiver,
+      error: undefined,
+    },
   ];
 }
 
@@ -50,8 +56,8 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
       isSubject ? "alarm subject" : `alarms ${index + 1}`,
       async () => {
         await send({ began: [], ended: [] }).catch(isSubject ? undefined : failureOf(name));
-        if (isSubject) return `the agent may publish to ${alarms.subject}`;
-        return `${name} ${key === "command" ? "is there" : "answers"}; only \`relight agent test-alarm\` proves that it takes alarms`;
+        if (isSubject) return `the agent has permission to publish to ${alarms.subject}`;
+        return `${name} ${key === "command" ? "was found" : "is reachable"}; to test delivery, run \`relight agent test-alarm\``;
       },
     ];
   });
@@ -60,7 +66,7 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
   const tryHeartbeat = async (): Promise<string> => {
     // A GET would count as a heartbeat.
     await knock(heartbeat, { ...context, followsAll: true }).catch(failureOf(host));
-    return `${host} answers`;
+    return `${host} is reachable`;
   };
   return [...attempts, ["heartbeat", tryHeartbeat]];
 }
@@ -82,7 +88,7 @@ export async function sendTestAlarm(
 ): Promise<readonly Tried[]> {
   const channels = channelsOf(settings.alarms, alarmOrigin(settings, page), publishOnce(context, settings));
   if (channels.length === 0) {
-    throw new RelightError("USAGE", "the configuration names no receiver of alarms", {
+    throw new RelightError("USAGE", "no notification channel is configured", {
       hint: addReceiver,
     });
   }
@@ -95,13 +101,12 @@ export async function sendTestAlarm(
     stream: null,
     since,
     until: new Date(now + testMs).toISOString(),
-    text: "this is a test of Relight's alarms, and nothing is wrong",
-    hint: "Do nothing. Somebody has run `relight setup` or `relight agent test-alarm`.",
+    text: "this is a test alarm from Relight",
+    hint: "No action is required. This test was sent by `relight setup` or `relight agent test-alarm`.",
   };
   const deliveries = channels.map(({ key, name, send }): Attempt => {
     // A script may end with 0 although it has reached nobody.
-    const text =
-      key === "command" ? "it ended with exit code 0; check that the alarm has arrived" : "it has accepted the alarm";
+    const text = key === "command" ? "exited with code 0; check that the notification arrived" : "test alarm accepted";
     return [name, () => send({ began: [alarm], ended: [] }).then(() => text)];
   });
   return await tryAll(context, deliveries);

@@ -93,13 +93,13 @@ export async function trySettings(
   if (exclude.length > 0) {
     // This never fails, because a stream that is left out may not exist yet.
     const excluded = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
-    attempts.push(["exclude", async () => [`leaves out ${excluded}`, ...nearMisses(exclude, named)].join("; ")]);
+    attempts.push(["exclude", async () => [`${excluded} excluded`, ...nearMisses(exclude, named)].join("; ")]);
   }
   const system = site?.systemCreds ? "system creds" : "system context";
   // An account whose user is refused has not been left out.
   const leftOut = ofAccounts.some(({ error }) => error) ? "" : leftOutText(seen, targets, found);
   if (site && !site.allAccounts) attempts.push([system, async () => (await trySystem(context, site)) + leftOut]);
-  const warning = "Back up all accounts, or exclude the others on purpose, each as in 'SHOP/*'.";
+  const warning = "Set `all_accounts: true`, or exclude each of these accounts with a pattern such as 'SHOP/*'.";
   const preparing = host.preparePage(settings);
   attempts.push(
     ...receiverChecks(context, settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? ""),
@@ -151,9 +151,14 @@ async function formatChange({ retention }: AgentSettings, site: Repository | und
 async function otherAgent(site: Repository | undefined, covered: readonly Found[]): Promise<readonly Tried[]> {
   const streams = outsideTargets(covered, site && (await readTargets(site)));
   if (streams.length === 0) return [];
-  const text = `the agent that last ran for this site does not back up ${namesOf(streams)}`;
+  const text = `the previous agent for this site did not back up ${namesOf(streams)}`;
   return [
-    { what: "streams", text, warning: `That is fine if this file is its new one. ${oneFileHint}`, error: undefined },
+    {
+      what: "streams",
+      text,
+      warning: `Ignore this warning if this file replaces the previous agent's configuration. ${oneFileHint}`,
+      error: undefined,
+    },
   ];
 }
 
@@ -164,7 +169,7 @@ async function describeRepository(checks: readonly CheckResult[], repository: Re
   const snapshots = (await repository.snapshots()).length;
   const blind = repository.readsMessages
     ? ""
-    : "; this key reads no messages, so the agent runs no drills and verifies no message data";
+    : "; this key cannot decrypt messages, so drills and message data verification are disabled";
   return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
 }
 
@@ -203,14 +208,14 @@ interface Found {
 /** A mistyped name would silently leave a stream without its backup or its target. */
 function tryNames(patterns: readonly string[], found: readonly Found[]): string {
   const unused = patterns.filter((pattern) => !found.some(streamMatcher([pattern])));
-  if (unused.length === 0) return "each one matches a stream";
+  if (unused.length === 0) return "all names and patterns match a stream";
   const message = `no stream matches ${unused.join(", ")}`;
   // A pattern is often meant for streams that will be created later.
   if (unused.every((pattern) => pattern.includes("*"))) return `${message} yet`;
   throw new RelightError(
     "STREAM_NOT_FOUND",
     message + didYouMean(unused.find((one) => !one.includes("*")) ?? "", found),
-    { hint: "Correct the names in `streams` and `targets`." },
+    { hint: "Check the stream names under `include` and `targets` in the configuration file." },
   );
 }
 
@@ -236,7 +241,7 @@ function underAllNames(found: readonly Found[], site: SiteFacts | undefined): re
 }
 
 async function tryPort(listen: AgentSettings["listen"]): Promise<string> {
-  const state = (await isPortTaken(listen)) ? "in use, which is fine if this agent is already running" : "free";
+  const state = (await isPortTaken(listen)) ? "in use (expected if this agent is already running)" : "available";
   return `${listen.host}:${listen.port} is ${state}`;
 }
 

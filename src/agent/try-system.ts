@@ -16,9 +16,9 @@ export async function trySystem(context: Context, site: SiteSettings): Promise<s
   const connection = await logInAsSystem(context, { settings: resolveSite(site).system });
   try {
     const view = await probeAsSystem(connection, { signal: context.signal });
-    if (isKnown(view)) return `sees ${countText(view.servers.length, "server")}`;
-    throw new RelightError("PERMISSION_DENIED", "its user sees no servers: it does not belong to the system account", {
-      hint: "Name a user of the account that the servers' configuration calls system_account.",
+    if (isKnown(view)) return `found ${countText(view.servers.length, "server")}`;
+    throw new RelightError("PERMISSION_DENIED", "cannot list servers: the user does not belong to the system account", {
+      hint: "Specify a user of the account that is set as system_account in the NATS server configuration.",
     });
   } finally {
     await connection.close();
@@ -51,5 +51,7 @@ export function leftOutText(
   const own = new Set(reached.map(({ account }) => account));
   if (site === undefined || own.has("")) return "";
   const names = coveredAccounts(site, targets).flatMap((one) => (own.has(one) ? [] : site.names.nameOf(one)));
-  return names.length > 0 ? `; not backed up, which raises an alarm: ${shortNameList(names.sort())}` : "";
+  return names.length > 0
+    ? `; an alarm will be raised for accounts that are not backed up: ${shortNameList(names.sort())}`
+    : "";
 }

@@ -16,7 +16,7 @@ export interface Described {
 export function describeSettings(settings: AgentSettings, now: Date): readonly Described[] {
   const { targets, backup, verify, replicas, drill, retention, copies, shard } = settings;
   const when = (schedule: Schedule, more = ""): string =>
-    isNever(schedule) ? "never" : whenText(schedule, now) + more;
+    isNever(schedule) ? "disabled" : whenText(schedule, now) + more;
   const exceptions = targets.exceptions.flatMap((one) => (targetText(one) ? `${one.match}: ${targetText(one)}` : []));
   const { perStream = [] } = retention.policy;
   const streamRulesNote = perStream.length > 0 ? "; per-stream rules also apply" : "";

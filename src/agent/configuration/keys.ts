@@ -68,7 +68,7 @@ export const streamRetentionKeys = {
 } satisfies Keys;
 
 const targetKeys = {
-  rpo: formerly("lose at most", optional(time.short, "2m", "RPO for these streams.")),
+  rpo: formerly("lose at most", optional(time.short, "5m", "RPO for these streams.")),
   rto: formerly("back within", optional(time.short, "10m", "RTO for these streams.")),
   priority: optional(of.count, "1", "`relight restore` restores streams with a higher priority first."),
   ...streamRetentionKeys,

@@ -141,7 +141,7 @@ describe("the agent's configuration", () => {
       [
         "targets: RPO 2 days",
         'backup: cron "0 3 * * *", next runs at 2030-01-02 03:00:00 and 2030-01-03 03:00:00 (Asia/Tokyo)',
-        "verify: never",
+        "verify: disabled",
         "drill: every 30 days",
         "retention: every day; keeps all backups for 6 minutes and one per day for 30 days",
         "copy far: every day; keeps all backups for 180 days",

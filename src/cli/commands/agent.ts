@@ -14,7 +14,7 @@ import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
-import { printTried, triedJson } from "../output/tried-lines.ts";
+import { checkLabel, printTried, triedJson } from "../output/tried-lines.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 
 interface AgentFlags extends ShardFlags {
@@ -26,9 +26,10 @@ interface AgentFlags extends ShardFlags {
 const usualFile = "relight.yaml";
 
 const configOption = (): Option =>
-  flagOption("agentConfig", "the configuration (default: relight.yaml, here or in ~/.config/relight)").env(
-    "RELIGHT_CONFIG",
-  );
+  flagOption(
+    "agentConfig",
+    "configuration file (default: relight.yaml in the current directory or ~/.config/relight)",
+  ).env("RELIGHT_CONFIG");
 
 /** The flags with the file that they mean. It says so if that is the one of `relight setup`. */
 function flagsOf(command: Command): AgentFlags {
@@ -36,22 +37,22 @@ function flagsOf(command: Command): AgentFlags {
     Omit<AgentFlags, "config"> & { agentConfig?: string }
   >();
   const found = named || existsSync(usualFile) ? undefined : foundConfiguration();
-  if (found && !flags.json) printMessage(`relight: from ${found}\n`);
+  if (found && !flags.json) printMessage(`relight: using configuration file ${found}\n`);
   return { ...flags, config: named || found || usualFile };
 }
 
 export function registerAgent(parent: Command): void {
   const command = parent
     .command("agent")
-    .summary("keep accounts backed up, verified and watched")
+    .summary("run scheduled backups, verification and monitoring")
     .description(
-      "Backs up the streams of accounts into a repository, again and again, verifies the repository, deletes what is too old, and\n" +
-        "tells when something is wrong. All that it needs is a file with an account and a repository: see `relight agent example`.",
+      "Runs the backup agent, which backs up streams on a schedule, verifies the repository, applies retention rules and sends\n" +
+        "alarm notifications. The agent requires a configuration file with a NATS connection and a repository: see `relight agent example`.",
     )
     .addOption(configOption())
     .addOption(shardOption("back up, follow and drill"))
     .addOption(flagOption("check"))
-    .addOption(jsonOption("JSON lines, one for each event: schemas/agent-events.json"))
+    .addOption(jsonOption("print one JSON line per event (schema: agent-events)"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -59,8 +60,8 @@ export function registerAgent(parent: Command): void {
         "  relight agent --agent-config relight.yaml --check\n" +
         "  relight agent --agent-config relight.yaml\n" +
         "  relight agent --agent-config relight.yaml --shard 0/4\n" +
-        "\nIt runs until Ctrl-C or SIGTERM, and reads its configuration again at SIGHUP. Several agents may run on one repository: one\n" +
-        "works for each shard, and the others stand by.\n",
+        "\nThe agent runs until Ctrl-C or SIGTERM, and reloads its configuration on SIGHUP. Multiple agents can share a repository.\n" +
+        "One agent per shard is active, and the rest are on standby.\n",
     );
   command.action(async () => {
     const flags = flagsOf(command);
@@ -76,13 +77,13 @@ export function registerAgent(parent: Command): void {
   });
   command
     .command("test-alarm")
-    .summary("send a real alarm to every receiver")
+    .summary("send a test alarm to all notification channels")
     .description(
-      "Sends an alarm that says it is a test to every receiver in the configuration, and prints which ones have accepted it. Whoever\n" +
-        "is on call gets it. It needs no repository and no running agent.",
+      "Sends a test alarm to every configured notification channel and reports the results. This is a real notification that can page\n" +
+        "on-call staff. No repository or running agent is required.",
     )
     .addOption(configOption())
-    .addOption(jsonOption("one JSON document on stdout: schemas/agent-events.json"))
+    .addOption(jsonOption("print the result as JSON (schema: agent-events)"))
     .addHelpText("after", "\nExamples:\n  relight agent test-alarm --agent-config relight.yaml\n")
     .action(async (_: unknown, test: Command) => {
       // `agent` has the same flags, and takes them wherever they stand.
@@ -91,9 +92,9 @@ export function registerAgent(parent: Command): void {
     });
   command
     .command("example")
-    .description("Prints a configuration with all keys, each with its default or an example and an explanation.")
+    .description("Prints an example configuration file that documents every key.")
     .addHelpText("after", "\nExamples:\n  relight agent example > relight.yaml\n")
-    .summary("print a configuration with all keys explained")
+    .summary("print an example configuration file")
     .action(async () => {
       const { exampleFile } = await import("../../agent/configuration/example-file.ts");
       process.stdout.write(exampleFile());
@@ -159,7 +160,7 @@ async function testAlarm({ signal, clock }: Context, config: string): Promise<Tr
 
 const trialsRenderer: Renderer<Trials, Understanding> = {
   eventText({ understood, warnings }) {
-    for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
+    for (const { what, text } of understood) printText(`ok      ${checkLabel(what)}: ${text}\n`);
     for (const warning of warnings) printText(`NOTE    ${warning}\n`);
   },
   text({ tried }) {

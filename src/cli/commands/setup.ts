@@ -24,29 +24,31 @@ interface Flags extends RepositoryFlags, Wishes {
 export function registerSetup(parent: Command): void {
   const command = parent
     .command("setup")
-    .summary("start here: from nothing to a proven backup")
+    .summary("set up a repository and run the first backup (start here)")
     .description(
-      "Asks for the server, the place for the backups, where alarms go and how long to keep backups, and tries each\n" +
-        "answer. It offers to watch a cluster, to back up all accounts, to keep a second copy, and to make a user of the web\n" +
-        "UI. Then it makes the repository, its password and the agent's file, backs up, runs a drill and sends a test alarm.\n" +
-        "A second run only checks, and no file is ever overwritten.",
+      "Sets up backups interactively. Prompts for the NATS server, repository location, notification channel and retention\n" +
+        "period, and tests each answer. Cluster monitoring, backups of all accounts, an off-site copy and a web UI user are optional.\n\n" +
+        "Setup then creates the repository, its password and the configuration file, runs a backup and a restore drill, and sends a\n" +
+        "test alarm. If setup has already completed, it only checks the configuration. Existing files are never overwritten.",
     )
-    .addOption(flagOption("yes", "ask nothing, and take the answers from the flags"))
+    .addOption(flagOption("yes", "run non-interactively, using the values of the flags"))
     .addOption(flagOption("slack"))
     .addOption(flagOption("alertmanager"))
     .addOption(flagOption("webhook"))
     .addOption(flagOption("alarmCommand"))
-    .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
+    .addOption(flagOption("agentConfig", "configuration file to create (default: ~/.config/relight/relight.yaml)"));
   addFlags(command, ["testAlarm", "heartbeat", "rpo", "retention", "copyTo", "webUser"]);
   addFlags(
     command,
     ["systemContext", "systemCreds", "accountContext", "allAccounts", "signingKeys"],
-    "A cluster, and further accounts:",
+    "Cluster and account options:",
   );
-  command.addOption(flagOption("listen", "where the agent's web UI is (default: 127.0.0.1:8420)").default(undefined));
-  command.addOption(flagOption("exclude", "do not back up these streams; 'SHOP/*' is a whole account"));
+  command.addOption(
+    flagOption("listen", "listen address of the agent's web UI (default: 127.0.0.1:8420)").default(undefined),
+  );
+  command.addOption(flagOption("exclude", "exclude matching streams from backups; 'SHOP/*' excludes an account"));
   addRepositoryOptions(command)
-    .addOption(dryRunOption("try the answers; write nothing"))
+    .addOption(dryRunOption("test the settings without writing anything"))
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText("after", examples("setup", "setup --yes -s nats://nats:4222 -r s3://backups/nats"));
@@ -104,10 +106,10 @@ function watchForRepeats(command: Command): ReadonlySet<string> {
 
 function refuseRepeats([flag]: ReadonlySet<string>): void {
   if (flag === undefined) return;
-  throw new RelightError("USAGE", `setup takes only one ${flag}; nothing was changed`, {
+  throw new RelightError("USAGE", `${flag} can only be specified once in setup; no changes were made`, {
     hint:
       flag === Flag.context || flag === Flag.creds
-        ? `Name one account with ${Flag.context}, and the others with ${Flag.accountContext}.`
-        : "Give one now, and add the others to the agent's file afterwards.",
+        ? `Specify the first account with ${Flag.context} and additional accounts with ${Flag.accountContext}.`
+        : "Specify one value now, and add more to the configuration file after setup.",
   });
 }

@@ -30,11 +30,11 @@ export function registerWeb(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("web")
-      .summary("show in the browser what would be lost now")
+      .summary("serve the backup status in a web UI")
       .description(
-        "Serves the web UI, which says how much would be lost if everything were lost now, how long it would take to be back, and when that\n" +
-          "was last proven. It changes nothing, neither in the repository nor in a server. It asks servers only to plan a restore or a\n" +
-          "recovery. The agent serves it too.",
+        "Serves a read-only web UI that shows the potential data loss, the estimated restore time and the last restore test. It does\n" +
+          "not modify the repository or the NATS servers, and connects to servers only to plan a restore or recovery. The agent also\n" +
+          "serves the web UI.",
       ),
   )
     .addOption(flagOption("listen"))
@@ -42,7 +42,7 @@ export function registerWeb(parent: Command): void {
     .addOption(flagOption("certificate"))
     .addOption(flagOption("certificateKey"))
     .addOption(flagOption("behindProxy"))
-    .addOption(jsonOption("JSON lines: the address of the web UI, and a summary at the end"))
+    .addOption(jsonOption("print the web UI URL and a final summary as JSON lines"))
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
   addSiteOptions(addClusterOptions(command)).action(async (flags: Flags) => {
     await performCommand(command, {
@@ -128,9 +128,9 @@ function registerUser(parent: Command): void {
   const command = parent
     .command("user")
     .argument("<name>")
-    .summary("make a user of the web UI")
+    .summary("create a web UI user")
     .description(
-      "Asks for a password, and prints a line for a file of users, in which there is only a hash of it. Pass the file to `relight web --sign-in`.",
+      "Prompts for a password and prints a users file entry with the username and password hash. Pass the users file to `relight web --sign-in`, or set `web.users_file` in the configuration file.",
     )
     .addOption(jsonOption())
     .addHelpText("after", examples("web user alice >> users"));
@@ -146,14 +146,14 @@ function registerUser(parent: Command): void {
         const variable = "RELIGHT_USER_PASSWORD";
         const given = process.env[variable];
         if (given === undefined && !process.stdin.isTTY) {
-          throw new RelightError("USAGE", "there is no terminal to ask for a password on", {
-            hint: `Set ${variable}.`,
+          throw new RelightError("USAGE", "cannot prompt for a password without a terminal", {
+            hint: `Set the password in ${variable}.`,
           });
         }
-        const password = given ?? (await askSecret(`Password of ${name}: `, variable));
-        const again = given ?? (await askSecret("Repeat the password: ", variable));
-        if (password !== again) throw new RelightError("USAGE", "the two passwords differ");
-        if (password.length < 8) throw new RelightError("USAGE", "a password needs 8 characters");
+        const password = given ?? (await askSecret(`Password for ${name}: `, variable));
+        const again = given ?? (await askSecret("Confirm password: ", variable));
+        if (password !== again) throw new RelightError("USAGE", "passwords do not match");
+        if (password.length < 8) throw new RelightError("USAGE", "the password must be at least 8 characters long");
         return await userLine(name, password);
       },
     });
@@ -164,8 +164,10 @@ function registerChanges(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("changes")
-      .summary("show who restored or recovered something on the web UI")
-      .description("Shows what people began on the web UI, and how it ended. The repository keeps that."),
+      .summary("show the audit log of the web UI")
+      .description(
+        "Lists the operations started from the web UI, with the user and the result. The log is stored in the repository.",
+      ),
   ).addOption(jsonOption());
   command.addHelpText("after", examples("web changes -r /backups/nats"));
   command.action(async () => {

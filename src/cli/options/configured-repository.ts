@@ -28,7 +28,7 @@ export async function configuredRepository(command: Command, session: Session): 
     const whole = await Repository.open(store, unlock);
     return whole.ofSite((await identifySite({}, whole, session, { name: siteNameOf(flags), purpose: "restore" })).site);
   } catch (error) {
-    printWarning(`the restore is not recorded in ${address}: ${asRelightError(error).message}\n`);
+    printWarning(`cannot record the restore in ${address}: ${asRelightError(error).message}\n`);
     return undefined;
   }
 }

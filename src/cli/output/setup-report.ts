@@ -27,7 +27,8 @@ export const setupRenderer = (usualFile: string, dryRun: boolean): Renderer<Fini
   eventText: printTried,
   text: (setup) => {
     const { file } = setup.settings;
-    if (dryRun) return printText(`${setup.isNew ? `Would write ${file}` : `${file} is there`}. Nothing was changed.\n`);
+    if (dryRun)
+      return printText(`${setup.isNew ? `Would create ${file}` : `${file} already exists`}. No changes were made.\n`);
     const paragraphs = [toKeep(setup), ofVariables(setup), toRun(setup), outcome(setup, file === usualFile)];
     for (const lines of paragraphs) if (lines.length > 0) printText(`\n${lines.join("\n")}\n`);
   },
@@ -47,19 +48,22 @@ export const setupRenderer = (usualFile: string, dryRun: boolean): Renderer<Fini
 function toKeep({ settings: { file, repository } }: FinishedSetup): readonly string[] {
   const [key] = repository.identity ?? [repository.passwordFile];
   return [
-    "Keep these outside this site, for example in a password manager:",
-    `  - ${key ?? "the repository's password"}: no backup opens without it`,
-    `  - ${file}, and the credentials that it names`,
+    "Store the following off-site, for example in a password manager:",
+    `  - ${key ?? "the repository password"} (backups cannot be restored without it)`,
+    `  - ${file} and the credentials it refers to`,
     isStoreUrl(repository.repository)
       ? `  - credentials for ${repository.repository}`
-      : `  - a copy of ${repository.repository}, unless its disk is elsewhere`,
+      : `  - a copy of ${repository.repository} (unless it is already on off-site storage)`,
   ];
 }
 
 function ofVariables({ environment }: FinishedSetup): readonly string[] {
   if (!environment) return [];
   const { path, names } = environment;
-  return [`Only systemd reads ${path}. Where you start relight yourself, set its variables too: ${names.join(", ")}`];
+  return [
+    `Only the systemd service reads ${path}.`,
+    `When you run relight manually, set these variables: ${names.join(", ")}`,
+  ];
 }
 
 function toRun({
@@ -68,11 +72,11 @@ function toRun({
   files: { unit, paths, values },
   serviceName: name,
 }: FinishedSetup): readonly string[] {
-  const need = "Further backups and all alarms need the agent.";
+  const need = "Scheduled backups and alarms require the agent.";
   const agent = `  ${shellCommand`relight agent --agent-config ${file}`}`;
-  const chart = values ? [`For Kubernetes, the values of the Helm chart are in ${values}`] : [];
-  if (!unit) return [`${need} Keep this running:`, agent, ...chart];
-  const byHand = `Without systemd, keep this running${environment ? " with those variables. It does not find them by itself" : ""}:`;
+  const chart = values ? [`For Kubernetes, use the Helm values in ${values}`] : [];
+  if (!unit) return [`${need} To start it, run:`, agent, ...chart];
+  const byHand = `To start the agent without systemd, ${environment ? "set the variables listed above and " : ""}run:`;
   const isBeside = dirname(unit) === dirname(file);
   const addition = `/etc/systemd/system/${name}.d/paths.conf`;
   return [
@@ -95,12 +99,12 @@ function outcome(
   isFound: boolean,
 ): readonly string[] {
   const [words, commands] = tried.some(({ error }) => error)
-    ? ["Something above has FAILED. Fix it, and then try again:", ["relight setup"]]
-    : ["Commands now need no flags:", ["relight status", "relight undo <stream>"]];
+    ? ["One or more steps failed. Fix the errors above, then rerun setup:", ["relight setup"]]
+    : ["You can now run commands without connection or repository flags:", ["relight status", "relight undo <stream>"]];
   const asUser = unit && dirname(unit) !== dirname(file) ? "sudo -u relight " : "";
   const all = [...(isFound ? [] : [settingOf(file)]), ...commands.map((one) => asUser + one)];
   return [
-    ...(isNew ? [] : ["The file was there already, so nothing was changed."]),
+    ...(isNew ? [] : ["The configuration file already exists. No changes were made."]),
     words,
     ...all.map((one) => `  ${one}`),
   ];

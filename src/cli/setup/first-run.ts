@@ -10,7 +10,7 @@ import { logIn } from "../../jetstream/accounts/log-in.ts";
 import { copySite } from "../../maintenance/copy/copy-sites.ts";
 import { failureOf } from "../../maintenance/overview/alarm.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
-import { partialText, passedText } from "../../maintenance/overview/partial-drills.ts";
+import { partialText } from "../../maintenance/overview/partial-drills.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { undecided } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -41,18 +41,19 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
   const done: BackedUp[] = [];
   yield* await tryAll(context, [["backup", () => backUp(context, settings, (one) => done.push(one))]]);
   for (const one of done) {
-    const warning = "Check that this is the right account. The agent backs up and drills the streams that come later.";
+    const warning =
+      "Check that this is the intended account. The agent will back up and restore-test new streams automatically.";
     if (one.entries.length === 0)
-      yield { what: "drill", text: "there is no stream to back up yet", warning, error: undefined };
+      yield { what: "drill", text: "skipped, because there are no streams to back up yet", warning, error: undefined };
     else yield* await tryAll(context, [["drill", () => drill(context, one)]]);
     for (const { repository } of settings.copies)
       yield* await tryAll(context, [["copy", () => copy(context, one, repository)]]);
     yield* await expiries(settings);
     if (!settings.site && (await isCluster(context, settings).catch(ignoring()))) {
-      const warning = `To be told of a lost server, and to recover from one, the agent needs \`system context\` in ${settings.file}`;
+      const warning = `To detect and recover from server failures, set \`system_context\` in ${settings.file}`;
       yield {
         what: "cluster",
-        text: "nobody watches it without a user of the system account",
+        text: "monitoring is disabled, because no system account is configured",
         warning,
         error: undefined,
       };
@@ -80,7 +81,7 @@ async function copy({ signal }: SetupContext, { repository }: BackedUp, place: R
   const whole = await openCopy(repository, place, agentHost.openRepository);
   const { results } = await copySite(repository, whole, { tool, signal });
   const failed = results.filter(({ status }) => status === "failed").length;
-  if (failed > 0) throw new RelightError("REPOSITORY_DAMAGED", `${countText(failed, "snapshot")} could not be copied`);
+  if (failed > 0) throw new RelightError("REPOSITORY_DAMAGED", `failed to copy ${countText(failed, "snapshot")}`);
   return `${countText(results.length, "snapshot")} copied to ${whole.store.address}`;
 }
 
@@ -116,9 +117,9 @@ async function backUp(
   if (losses.length > 0) {
     throw new RelightError(
       "HISTORY_DIVERGED",
-      `earlier backups have what the server has lost: ${shortNameList(losses.map(keyOf))}`,
+      `data loss detected in ${shortNameList(losses.map(keyOf))}: earlier backups contain data that is missing on the server`,
       {
-        hint: "See how to bring it back: relight status",
+        hint: "Show the recovery options: relight status",
       },
     );
   }
@@ -151,19 +152,24 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
     throw error;
   });
   if (!passed)
-    throw new RelightError("RESTORE_MISMATCH", "not everything came back", {
-      hint: "See what differs: relight drill restore",
+    throw new RelightError("RESTORE_MISMATCH", "the restore test failed", {
+      hint: "Show the details: relight drill restore",
     });
-  const came = partialText(streams) ? passedText(streams) : "all came back";
-  return `${chosen.length} of ${countText(entries.length, "stream")} restored into a nats-server ${serverVersion}, and ${came}`;
+  const result = `passed; restored ${chosen.length} of ${countText(entries.length, "stream")} into nats-server ${serverVersion}`;
+  const partial = partialText(streams);
+  return partial ? `${result}; ${partial}` : result;
 }
 
 /** What pip and Go have said helps nobody who has just begun. */
 function noServer(cause: RelightError): RelightError {
   const server = ["nats-server", cause.context.wanted].filter(Boolean).join(" ");
-  return new RelightError("SERVER_NOT_FOUND", `a drill needs a ${server} on this host, and none could be downloaded`, {
-    cause,
-    context: cause.context,
-    hint: "Copy that program from one of your servers, or from https://github.com/nats-io/nats-server/releases, into a directory of PATH.",
-  });
+  return new RelightError(
+    "SERVER_NOT_FOUND",
+    `drills require ${server}, which was not found on this host and could not be downloaded`,
+    {
+      cause,
+      context: cause.context,
+      hint: "Add nats-server to PATH. Copy the binary from one of your servers, or download it from https://github.com/nats-io/nats-server/releases",
+    },
+  );
 }

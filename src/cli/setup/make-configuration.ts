@@ -74,10 +74,10 @@ export async function makeConfiguration(
   if (isEmpty && copy && !isCopyEmpty) {
     const key: RepositoryFlags = password === undefined ? request.repository : { passwordFile };
     const words = optionWords({ passwordFile: key.passwordFile, identity: key.identity });
-    const warning = `If the repository was lost, restore from the copy first: ${shellCommand`relight snapshots ${{ typed: [...storeWords(copy.repository), ...words] }}`}`;
+    const warning = `If the repository was lost, restore from the copy first. List the snapshots in the copy: ${shellCommand`relight snapshots ${{ typed: [...storeWords(copy.repository), ...words] }}`}`;
     context.onEvent?.({
       what: "copy",
-      text: "it may have backups that the new repository lacks",
+      text: "the existing copy may contain backups that are missing from the new repository",
       warning,
       error: undefined,
     });
@@ -85,8 +85,13 @@ export async function makeConfiguration(
   const { limitUpload, limitDownload } = request.repository;
   const ignored = optionWords({ limitUpload, limitDownload, timeout: request.connection.timeout });
   if (ignored.length > 0) {
-    const text = `${ignored.filter((word) => word.startsWith("--")).join(", ")}: without effect on setup and the agent`;
-    context.onEvent?.({ what: "flags", text, warning: "The agent's file has no key for that.", error: undefined });
+    const text = `${ignored.filter((word) => word.startsWith("--")).join(", ")}: ignored by setup and the agent`;
+    context.onEvent?.({
+      what: "flags",
+      text,
+      warning: "The configuration file has no equivalent setting.",
+      error: undefined,
+    });
   }
   if (dryRun) return settingsOf(given, file);
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
@@ -96,16 +101,18 @@ export async function makeConfiguration(
     await Repository.init(await storeOf(empty.repository), await sameHolder(repository));
   if (webUser) context.onEvent?.({ what: "web UI", text: await addWebUser(dirname(file), webUser), error: undefined });
   const site = place.site ?? (await siteNameFor(context, settingsOf(answers, file)));
-  await writePrivate(serviceFiles(file).unfinished, "relight setup has not succeeded yet. Run it again.\n");
+  await writePrivate(serviceFiles(file).unfinished, "Setup did not finish. To resume, run: relight setup\n");
   if (!(await writePrivate(file, fileText({ ...answers, place: { ...answers.place, site } }))))
-    throw new RelightError("LOCKED", `another run has just written ${file}`, { hint: "Run this again to check it." });
-  context.onEvent?.({ what: "file", text: file, error: undefined });
+    throw new RelightError("LOCKED", `another setup process has just created ${file}`, {
+      hint: "Rerun setup to check the configuration.",
+    });
+  context.onEvent?.({ what: "file", text: `created ${file}`, error: undefined });
   if (!isEmpty && (await hasHadAgent(settingsOf(answers, file)))) {
     context.onEvent?.({
       what: "retention",
-      text: "an agent has worked on this repository before, and the new file has the default settings",
+      text: "this repository was previously used by an agent, but the new configuration file has default settings",
       warning:
-        "The agent deletes old backups at its start. First copy keys such as `retention`, `exclude` and `targets` from the earlier file.",
+        "The agent deletes expired backups when it starts. Before starting it, copy settings such as `retention`, `exclude` and `targets` from the previous configuration file.",
       error: undefined,
     });
   }

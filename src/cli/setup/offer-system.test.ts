@@ -37,7 +37,7 @@ describe("setup's question about all accounts", () => {
         }
       };
       assert.equal(await offerWith("SHOP"), undefined);
-      assert.match(String(await offerWith("SHOP", "BANK")), /have 2 accounts and no operator.*--account-context$/);
+      assert.match(String(await offerWith("SHOP", "BANK")), /found 2 accounts and no operator.*--account-context$/);
     }));
 
   it("offers a directory only if it has keys of these accounts", async () => {

@@ -16,8 +16,11 @@ import type { Questions } from "./questions.ts";
 
 /** Asks for a user of the system account where that helps. Empty otherwise. Throws what connecting throws. */
 export async function offerSystem(context: Context, settings: AgentSettings, questions: Questions): Promise<Wishes> {
-  if (await isCluster(context, settings)) return await questions.system("This is a cluster, which Relight can watch.");
-  return keysOfNsc() ? await questions.system("This host has keys of accounts.") : {};
+  if (await isCluster(context, settings))
+    return await questions.system("Cluster detected. Select a system account user to monitor it:");
+  return keysOfNsc()
+    ? await questions.system("Account keys found. Select a system account user to list the accounts:")
+    : {};
 }
 
 /** Asks whether to back up all accounts, if there are several and signing keys can reach them. `note`: why they cannot. */
@@ -37,7 +40,7 @@ export async function offerAccounts(
   }
   if (settings.accounts.length >= count) return {};
   return {
-    note: `these servers have ${count} accounts and no operator, so each further account needs ${Flag.accountContext}`,
+    note: `found ${count} accounts and no operator; add each additional account with ${Flag.accountContext}`,
   };
 }
 

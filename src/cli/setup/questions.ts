@@ -6,7 +6,7 @@ import type { ConnectionFlags } from "../../jetstream/connection/resolve-connect
 import { visibleText } from "../../text/visible-text.ts";
 import type { Keys, Wishes } from "./answers.ts";
 
-const required = (typed = ""): string | undefined => (typed.trim() === "" ? "This needs an answer." : undefined);
+const required = (typed = ""): string | undefined => (typed.trim() === "" ? "A value is required." : undefined);
 
 /** What `relight setup` asks on a terminal. Each method throws CANCELLED. */
 export class Questions {
@@ -23,67 +23,71 @@ export class Questions {
     const credentials = isRefused ? await this.#credentials() : undefined;
     if (credentials) return { ...rest, ...credentials };
     const contexts = contextNames(process.env).map((name) => [name, `context ${visibleText(name)}`] as const);
-    const choices = [...contexts, ["", "a server by its address"] as const];
+    const choices = [...contexts, ["", "Enter a server URL"] as const];
     const context =
-      contexts.length > 0 && (await this.#choose("What is to be backed up?", choices, last.context || undefined));
+      contexts.length > 0 &&
+      (await this.#choose("Select the NATS connection to back up:", choices, last.context || undefined));
     if (context) return { context };
-    return { ...last, context: undefined, server: await this.#type("Address of the NATS server", usualServer) };
+    return { ...last, context: undefined, server: await this.#type("NATS server URL", usualServer) };
   }
 
   place(): Promise<string> {
-    return this.#type("Where do the backups go? A directory, or s3://, azure:// or gs://");
+    return this.#type("Repository location (directory, or s3://, azure:// or gs:// URL)");
   }
 
   repositoryPassword(): Promise<string> {
-    return this.#hide("This place has a repository. What is its password?");
+    return this.#hide("Enter the password of the existing repository");
   }
 
   async alarms(): Promise<Keys> {
-    const key = await this.#choose("Where do alarms go?", [
+    const key = await this.#choose("Select a notification channel for alarms:", [
       ["slack", "Slack or Mattermost"],
       ["alertmanager", "Alertmanager"],
-      ["webhook", "another webhook, as JSON"],
-      ["command", "a program, such as mail"],
-      ["", "nowhere for now"],
+      ["webhook", "Generic webhook (JSON)"],
+      ["command", "Shell command, such as mail"],
+      ["", "Skip for now"],
     ]);
-    if (key === "command") return { command: await this.#type("Shell command that gets each alarm as JSON") };
+    if (key === "command") return { command: await this.#type("Shell command (receives each alarm as JSON on stdin)") };
     // The address of a webhook is its secret.
-    return key ? { [key]: (await this.#hide("Its address")).trim() } : {};
+    return key ? { [key]: (await this.#hide(key === "alertmanager" ? "Alertmanager URL" : "Webhook URL")).trim() } : {};
   }
 
-  /** `why`: what Relight gains by it. Empty if the person does not want it. */
-  async system(why: string): Promise<Wishes> {
+  /** Returns an empty object if the user skips the question. */
+  async system(question: string): Promise<Wishes> {
     const contexts = contextNames(process.env).map((name) => [`:${name}`, `context ${visibleText(name)}`] as const);
-    const choices = [...contexts, ["file", "a credentials file"], ["", "not now"]] as const;
+    const choices = [...contexts, ["file", "Use a credentials file"], ["", "Skip for now"]] as const;
     const likely = contexts.find(([name]) => /sys/i.test(name))?.[0] ?? "";
-    const chosen = await this.#choose(`${why} Which is a user of the system account?`, choices, likely);
-    if (chosen === "file") return { systemCreds: await this.#type("Path of the file") };
+    const chosen = await this.#choose(question, choices, likely);
+    if (chosen === "file") return { systemCreds: await this.#type("Path to the credentials file") };
     return chosen ? { systemContext: chosen.slice(1) } : {};
   }
 
   /** `keys`: a directory that has keys of these accounts. */
   async allAccounts(count: number, keys: string | undefined): Promise<Wishes> {
     const chosen = await this.#choose(
-      `These servers have ${count} accounts. Back up all of them?`,
+      `Found ${count} accounts. Back up all accounts?`,
       [
-        ...(keys ? [["found", `yes, with the signing keys in ${visibleText(keys)}`] as const] : []),
-        ["other", "yes, with signing keys in a directory that I name"],
-        ["", `no (without signing keys, ${Flag.accountContext} adds accounts)`],
+        ...(keys ? [["found", `Yes, use the signing keys in ${visibleText(keys)}`] as const] : []),
+        ["other", "Yes, enter the path to the signing keys"],
+        ["", `No (use ${Flag.accountContext} to add accounts without signing keys)`],
       ],
       keys ? "found" : "",
     );
     if (!chosen) return {};
-    return { allAccounts: true, signingKeys: chosen === "found" ? keys : await this.#type("Path of the directory") };
+    return {
+      allAccounts: true,
+      signingKeys: chosen === "found" ? keys : await this.#type("Path to the signing keys directory"),
+    };
   }
 
   async copy(): Promise<string | undefined> {
-    const isWanted = await this.#agree("A disaster may take that place too. Keep a second copy?");
-    return isWanted ? await this.#type("Where? A directory, or s3://, azure:// or gs://") : undefined;
+    const isWanted = await this.#agree("Add an off-site copy?");
+    return isWanted ? await this.#type("Copy location (directory, or s3://, azure:// or gs:// URL)") : undefined;
   }
 
   async webUser(): Promise<string | undefined> {
-    const isWanted = await this.#agree("Make a user who may undo accidents in the web UI?");
-    return isWanted ? await this.#type("Name of that user", "admin") : undefined;
+    const isWanted = await this.#agree("Create a web UI user with permission to restore streams?");
+    return isWanted ? await this.#type("Username", "admin") : undefined;
   }
 
   /** Returns a duration. The preselected answer is the agent's default. */
@@ -93,31 +97,33 @@ export class Questions {
       ["1y", "1 year"],
       ["90d", "90 days"],
       ["30d", "30 days"],
-      ["", "another duration"],
+      ["", "Custom duration"],
     ]);
-    return duration || (await this.#type("Duration, such as 14d, 6mo or 7y"));
+    return duration || (await this.#type("Retention period (for example 14d, 6mo or 7y)"));
   }
 
   async #agree(message: string): Promise<boolean> {
     return Boolean(
       await this.#choose(message, [
-        ["", "not now"],
-        ["yes", "yes"],
+        ["", "No"],
+        ["yes", "Yes"],
       ]),
     );
   }
 
   async #credentials(): Promise<ConnectionFlags | undefined> {
-    const kind = await this.#choose("How does Relight log in?", [
-      ["creds", "with a credentials file"],
-      ["user", "with a user and a password"],
-      ["token", "with a token"],
-      ["nkey", "with the seed file of an NKEY"],
-      ["", "not here: choose another server"],
+    const kind = await this.#choose("Select a NATS authentication method:", [
+      ["creds", "Credentials file"],
+      ["user", "Username and password"],
+      ["token", "Token"],
+      ["nkey", "NKEY seed file"],
+      ["", "Choose a different server"],
     ]);
-    if (kind === "user") return { user: await this.#type("User"), password: await this.#hide("Password") };
+    if (kind === "user") return { user: await this.#type("Username"), password: await this.#hide("Password") };
     if (kind === "token") return { token: await this.#hide("Token") };
-    return kind ? { [kind]: await this.#type("Path of the file") } : undefined;
+    return kind
+      ? { [kind]: await this.#type(kind === "nkey" ? "Path to the NKEY seed file" : "Path to the credentials file") }
+      : undefined;
   }
 
   #choose(message: string, choices: readonly (readonly [string, string])[], first?: string): Promise<string> {
@@ -146,6 +152,6 @@ export const usualServer = "nats://127.0.0.1:4222";
 
 async function answered(asking: Promise<string | symbol>): Promise<string> {
   const answer = await asking;
-  if (isCancel(answer)) throw new RelightError("CANCELLED", "cancelled; nothing was written");
+  if (isCancel(answer)) throw new RelightError("CANCELLED", "setup cancelled; no files were written");
   return answer as string;
 }

@@ -24,13 +24,13 @@ export function refuseOtherAnswers(request: SetupRequest, settings: AgentSetting
   const [lacking] = Object.entries(answers).find(([, isThere]) => !isThere) ?? [];
   if (!lacking) return;
   const from = lacking === "server" && request.connection.server === process.env.NATS_URL && process.env.NATS_URL;
-  throw new RelightError(
-    "USAGE",
-    `${file} does not name ${from ? "the server of NATS_URL" : `this ${lacking}`}; nothing was changed`,
-    {
-      hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. ${Flag.accountContext} then adds accounts. A second agent needs another repository, and a file in another directory: ${Flag.agentConfig}.`,
-    },
-  );
+  const setting = from ? "server (NATS_URL)" : lacking;
+  throw new RelightError("USAGE", `the specified ${setting} does not match ${file}; no changes were made`, {
+    hint:
+      "Edit the configuration file, or delete it and rerun setup. The password and existing backups are kept.\n" +
+      `To add accounts when you rerun setup, pass ${Flag.accountContext}.\n` +
+      `To set up a second agent, use another repository and pass ${Flag.agentConfig} with a file in another directory.`,
+  });
 }
 
 /** Whether the file has each answer, by its name. */
@@ -52,8 +52,8 @@ function ofConnection({ file, connection, wishes }: SetupRequest, settings: Agen
     account: (wishes.accountContext ?? []).every((name) => known.some((one) => one?.context === contextKey(name))),
     user: hasUserInUrl && (["user", "token", "creds", "nkey", "tlscert"] as const).every((name) => has(name)),
     password: has("password") && (passwordIn(wanted.server ?? "") === "" || has("server", passwordIn)),
-    domain: has("jsDomain"),
-    "certificate authority": has("tlsca"),
+    "JetStream domain": has("jsDomain"),
+    "CA certificate": has("tlsca"),
   };
 }
 
@@ -85,26 +85,27 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
   return {
     repository: isPlace(repository.repository, settings.repository),
     site: typeof repository.site !== "string" || repository.site === settings.siteName,
-    "setting of the store": storeOptions.every(({ name }) =>
+    "storage option": storeOptions.every(({ name }) =>
       isAmong(
         repository[name],
         [settings, ...copies].map((one) => one.repository[name]),
       ),
     ),
     "password command": isAmong(placeKeys(".", repository).password_command, settings.repository.passwordCommand),
-    "address of the web UI": !wishes.listen || isDeepStrictEqual(wanted.listen, settings.listen),
+    "listen address": !wishes.listen || isDeepStrictEqual(wanted.listen, settings.listen),
     "password file": isAmong(absolute(repository.passwordFile), settings.repository.passwordFile),
-    "receiver of alarms": Object.entries(wanted.alarms).every(([key, one]) =>
+    "notification channel": Object.entries(wanted.alarms).every(([key, one]) =>
       isAmong(one, Reflect.get(settings.alarms, key)),
     ),
     "system account": isAmong(context, site?.systemContext) && isAmong(creds, site?.systemCreds),
-    "way into all accounts": isAmong(wishes.allAccounts, site?.allAccounts) && isAmong(keys, site?.signingKeys),
-    copy: !wishes.copyTo || copies.some((one) => isPlace(wishes.copyTo, one.repository)),
-    heartbeat: isAmong(wanted.heartbeat, settings.heartbeat),
-    exclusion: isAmong(wanted.targets.exclude, settings.targets.exclude),
-    retention: !retention || wanted.retention.policy.daily === settings.retention.policy.daily,
+    [`${Flag.allAccounts} or ${Flag.signingKeys} option`]:
+      isAmong(wishes.allAccounts, site?.allAccounts) && isAmong(keys, site?.signingKeys),
+    "off-site copy": !wishes.copyTo || copies.some((one) => isPlace(wishes.copyTo, one.repository)),
+    "heartbeat URL": isAmong(wanted.heartbeat, settings.heartbeat),
+    "exclude pattern": isAmong(wanted.targets.exclude, settings.targets.exclude),
+    "retention period": !retention || wanted.retention.policy.daily === settings.retention.policy.daily,
     RPO: !wishes.rpo || wanted.targets.loseAtMostMs === settings.targets.loseAtMostMs,
-    "user of the web UI":
+    "web UI user":
       !wishes.webUser || (existsSync(users) && `\n${readFileSync(users, "utf8")}`.includes(`\n${wishes.webUser}:`)),
   };
 }

@@ -10,7 +10,7 @@ export function retentionKeys(duration: string): RetentionKeys {
   // This also refuses "6m", which means minutes.
   if (durationMs === undefined || durationMs < dayMs) {
     throw new RelightError("USAGE", `retention: expected a duration of at least one day, got "${duration}"`, {
-      hint: "Write it like 30d, 6mo or 7y.",
+      hint: "Specify a duration such as 30d, 6mo or 7y.",
     });
   }
   const days = Math.ceil(durationMs / dayMs);

@@ -83,20 +83,24 @@ export async function runSetup(
 
 function refuseAtStart({ file, isNamed }: SetupRequest, asks: boolean): void {
   if (!isNamed && process.getuid?.() === 0 && existsSync(packagedUnit)) {
-    throw new RelightError("USAGE", "the agent of this package runs as the user relight, so setup must too", {
-      hint: "Run it as that user: sudo -u relight relight setup",
+    throw new RelightError("USAGE", "setup must run as user relight, because the packaged service runs as that user", {
+      hint: "Run setup as user relight: sudo -u relight relight setup",
       context: { file },
     });
   }
   const other = otherAgentBeside(file);
   if (other) {
-    throw new RelightError("USAGE", `${other} has the unit and the variables of that directory; nothing was changed`, {
-      hint: `Name a file in another directory with ${Flag.agentConfig}.`,
-    });
+    throw new RelightError(
+      "USAGE",
+      `the systemd unit and environment file in this directory already belong to ${other}; no changes were made`,
+      {
+        hint: `Specify a configuration file in another directory with ${Flag.agentConfig}.`,
+      },
+    );
   }
   if (asks && !process.stdin.isTTY) {
-    throw new RelightError("USAGE", "setup asks questions, and there is no terminal", {
-      hint: "Give the answers as flags: relight setup --yes -s <url> -r <place>",
+    throw new RelightError("USAGE", "interactive setup requires a terminal", {
+      hint: "Run setup non-interactively: relight setup --yes -s <url> -r <location>",
     });
   }
 }
@@ -124,10 +128,10 @@ async function* renew(path: string, text: string | undefined): AsyncGenerator<Tr
   if (old !== undefined && old !== text) {
     const kept = `${path}.${shortHash(old)}.old`;
     await rename(path, kept).catch(fileSystemFailure(`cannot rename ${path}`));
-    const warning = "If you have written or edited it, take over what you need.";
+    const warning = "If you customized the old file, copy your changes to the new file.";
     yield {
       what: "file",
-      text: `a different ${basename(path)} was there, and is now ${kept}`,
+      text: `renamed the existing ${basename(path)} to ${kept}`,
       warning,
       error: undefined,
     };
@@ -153,7 +157,7 @@ async function* trials(
   }
   if (service) {
     const added = await passOnVariables(settings, service);
-    const text = `it gets ${added.join(", ")} of this shell, through ${service.environment}`;
+    const text = `copied ${added.join(", ")} from this shell to ${service.environment}`;
     if (added.length > 0) yield { what: "service", text, error: undefined };
     yield* await ownValues(trial);
     // The first run has said that there is no stream yet.
@@ -167,12 +171,12 @@ async function* trials(
     );
     yield* told.map((one) => (one.what === "service" ? one : { ...one, what: `service, ${one.what}` }));
     if (failed.length === 0)
-      yield { what: "service", text: "it passes its checks with its own variables", error: undefined };
+      yield { what: "service", text: "all checks passed in the service's environment", error: undefined };
   }
   if (await isPortTaken(settings.listen).catch(ignoring())) {
     const { host, port } = settings.listen;
-    const warning = `Unless that is this file's own agent, the agent will not start. Change \`listen\` in ${settings.file} then.`;
-    yield { what: "web UI", text: `another program listens on ${host}:${port}`, warning, error: undefined };
+    const warning = `The agent cannot start while the address is in use. Unless this agent is already running, change \`listen\` in ${settings.file}.`;
+    yield { what: "web UI", text: `${host}:${port} is already in use`, warning, error: undefined };
   }
   yield* await testAlarm(context, trial);
 }
@@ -180,6 +184,13 @@ async function* trials(
 async function ownValues({ settings, service }: AgentTrial): Promise<readonly Tried[]> {
   const differing = service ? await differingVariables(settings, service) : [];
   if (differing.length === 0) return [];
-  const warning = `If this shell has the right ones, correct ${service?.environment} or the unit, and restart the agent.`;
-  return [{ what: "service", text: `it keeps its own values of ${differing.join(", ")}`, warning, error: undefined }];
+  const warning = `To use the values from this shell, update ${service?.environment} or the systemd unit, then restart the agent.`;
+  return [
+    {
+      what: "service",
+      text: `environment variables differ between the service and this shell: ${differing.join(", ")}`,
+      warning,
+      error: undefined,
+    },
+  ];
 }

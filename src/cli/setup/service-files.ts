@@ -191,11 +191,14 @@ export function valuesText(configuration: string, directory = "."): string {
   };
   const text = stringify(parse(configuration, inPod), { lineWidth: 0 });
   const notes = [
-    "Values for the chart in deploy/helm/relight. Name your image, and a server that pods can reach.",
+    "Values for the Helm chart in deploy/helm/relight.",
+    "Set image.repository, and make sure that the pods can reach the NATS server.",
     ...(/^ *(?:password[ _])?command:/m.test(text)
-      ? ["The commands below are this host's. Replace them, unless the image has their programs."]
+      ? ["Check that the commands configured below are available in the image."]
       : []),
-    `Put these into a file "environment": ${["the variables of your store", ...variables].join(", ")}. Then:`,
+    'Create a file named "environment" with your storage credentials.',
+    ...(variables.length > 0 ? [`Also set these variables in that file: ${variables.join(", ")}`] : []),
+    "Then run:",
     "  kubectl create secret generic relight --from-env-file=environment",
     `  ${shellCommand`kubectl create secret generic relight-files ${{ typed: files }}`}`,
     ...more,

@@ -33,7 +33,7 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
   const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true, auditEvents: false }, []));
   const failed = checks.find(({ error }) => error && error.code !== "STREAM_OFFLINE");
   if (failed?.error && settings.site?.allAccounts) {
-    const hint = `Give a user of it with ${Flag.accountContext}, add its signing key to the directory of ${Flag.signingKeys}, or leave the account out with ${Flag.exclude}.`;
+    const hint = `Pass a user of the account with ${Flag.accountContext}, add the account's signing key to the ${Flag.signingKeys} directory, or skip the account with ${Flag.exclude}.`;
     const { code, message } = failed.error;
     const text = `account ${open.site?.names.inText(failed.account ?? "")}: ${message}`;
     throw new RelightError(code, text, {
@@ -43,8 +43,8 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
   }
   if (settings.accounts.length > 1 && !settings.site?.allAccounts) refuseAmongSeveral(checks);
   if (failed) throw failed.error;
-  if (settings.site?.allAccounts) return "every account can be read";
-  return checks.flatMap(({ name, text }) => (name === "server" ? text : [])).join("; ") || "it answers";
+  if (settings.site?.allAccounts) return "all accounts are accessible";
+  return checks.flatMap(({ name, text }) => (name === "server" ? text : [])).join("; ") || "connected";
 }
 
 /** Throws the first fault of one of several contexts, with its name. */
@@ -57,13 +57,13 @@ function refuseAmongSeveral(checks: readonly CheckResult[]): void {
     }
     if (name !== "server" || !listed) continue;
     if (accounts.has(listed.account)) {
-      const hint = "Give one context for each account.";
-      throw new RelightError("USAGE", `${label}: another context belongs to account ${listed.account} too`, { hint });
+      const hint = "Specify only one context per account.";
+      throw new RelightError("USAGE", `${label}: another context already uses account ${listed.account}`, { hint });
     }
     accounts.add(listed.account);
     if (listed.streams.length === 0) {
       const hint =
-        "Leave it out until it has one: the agent takes an empty account for a wrong user, and raises an alarm.";
+        "Omit the account until it has a stream. The agent raises an alarm for an empty account, because the credentials may be wrong.";
       throw new RelightError("NO_STREAMS", `${label}: account ${listed.account} has no streams`, { hint });
     }
   }
@@ -115,7 +115,9 @@ export async function tryCopy(
   if (!copy) return { text: "", isEmpty: false };
   const [own, other] = [repository, copy.repository].map((one) => `${placeOf(one.repository)}/`) as [string, string];
   if (own.startsWith(other) || other.startsWith(own))
-    throw new RelightError("USAGE", "the copy needs a place apart from the repository", { hint: "Name another one." });
+    throw new RelightError("USAGE", "the off-site copy and the repository must not overlap", {
+      hint: "Specify a different location for the copy.",
+    });
   const store = await storeOf(copy.repository);
   const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
   if (config?.encryption === "none" && (password !== undefined || namesKey(repository))) throw notEncrypted(store);
@@ -131,7 +133,7 @@ async function tryStore(
 ): Promise<Pick<TriedPlace, "text" | "isEmpty">> {
   await (hasRepository ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
   if (!dryRun) await probeStore(store);
-  const text = `${store.address} ${hasRepository ? "has a repository" : "is empty"}${dryRun ? "" : ", and can be written"}`;
+  const text = `${store.address} ${hasRepository ? "contains a repository" : "is empty"}${dryRun ? "" : " and is writable"}`;
   return { text, isEmpty: !hasRepository };
 }
 
@@ -140,14 +142,14 @@ async function choosePassword({ passwordFile, ask }: PasswordSources, existing: 
   const inVariable = (await givenUnlock({}))?.password;
   const inFile = existsSync(passwordFile) ? (await givenUnlock({ passwordFile }))?.password : undefined;
   if (inVariable && inFile && seenPassword(inVariable) !== seenPassword(inFile)) {
-    throw new RelightError("USAGE", `RELIGHT_PASSWORD and ${passwordFile} hold different passwords`, {
-      hint: `Unset the variable, or choose another directory with ${Flag.agentConfig}.`,
+    throw new RelightError("USAGE", `RELIGHT_PASSWORD and ${passwordFile} contain different passwords`, {
+      hint: `Unset RELIGHT_PASSWORD, or specify a configuration file in another directory with ${Flag.agentConfig}.`,
     });
   }
   const password = inFile ?? inVariable ?? (existing ? await ask?.() : strongPassword());
   if (password !== undefined) return password;
-  throw new RelightError("WRONG_KEY", `${existing} has a repository already, which needs its password`, {
-    hint: `Pass ${Flag.passwordFile}, or name an empty place.`,
+  throw new RelightError("WRONG_KEY", `the existing repository at ${existing} requires a password`, {
+    hint: `Pass ${Flag.passwordFile}, or specify an empty location.`,
   });
 }
 

@@ -41,8 +41,8 @@ export async function testAlarm(context: Context, trial: AgentTrial): Promise<re
       ? await unknownToScripts(settings, await serviceVariables(service))
       : [];
   if (lacking.length === 0) return tried;
-  const text = `it lacks ${lacking.join(", ")} of this shell, which a script of its commands names`;
-  const warning = `Unless the alarm has arrived, add that to ${service?.environment}, and run: relight setup --test-alarm`;
+  const text = `a configured script refers to variables that are set in this shell but not in the service: ${lacking.join(", ")}`;
+  const warning = `If the test alarm did not arrive, add the variables to ${service?.environment} and run: relight setup --test-alarm`;
   return [...tried, { what: "service", text, warning, error: undefined }];
 }
 
@@ -62,13 +62,20 @@ async function runAgent(context: Context, { settings, service }: AgentTrial, wor
   );
   throwIfCancelled(context);
   const { tried, error } = jsonIn<Summary>(output.trim().split("\n").at(-1) ?? "") ?? {};
-  const silent = { code: "INTERNAL", message: `it gave no answer: ${failure?.message}`, hint: "", context: {} };
+  const silent = {
+    code: "INTERNAL",
+    message: `the agent exited without a result: ${failure?.message}`,
+    hint: "",
+    context: {},
+  };
   const lines = tried ?? [{ what: "agent", text: (error ?? silent).message, error: error ?? silent }];
   const missing = variables && lines.some((one) => one.error) ? await missingVariables(settings, variables) : [];
   const keys =
-    missing.includes("AWS_ACCESS_KEY_ID") && process.env.AWS_SESSION_TOKEN ? ", whose AWS keys will expire" : "";
-  const lack = `The service lacks ${missing.join(", ")} of this shell${keys}. Add what it needs as NAME=value, without "export", to ${service?.environment}`;
-  const anyLack = `The service starts in /, with only the variables of its unit and of ${service?.environment}`;
+    missing.includes("AWS_ACCESS_KEY_ID") && process.env.AWS_SESSION_TOKEN
+      ? " The AWS credentials in this shell are temporary and will expire."
+      : "";
+  const lack = `These variables are set in this shell but not in the service: ${missing.join(", ")}.${keys} Add the required variables as NAME=value (without "export") to ${service?.environment}`;
+  const anyLack = `The service runs in / and only has the environment variables from its systemd unit and ${service?.environment}`;
   return lines.map(({ error: given, ...line }) => {
     if (!given) return { ...line, error: undefined };
     const hint = missing.length > 0 ? lack : `${given.hint}${service ? `\n${anyLack}` : ""}`;
@@ -84,9 +91,13 @@ async function hiddenFiles({ settings, service }: AgentTrial): Promise<readonly 
   const text = service?.unit === packagedUnit ? await readFile(settings.file, "utf8") : "";
   const [path] = /(?<=^[^#]*[\s"'])\/(?:home|root|tmp|var\/tmp|run\/user)\/[^\s"']*/m.exec(text) ?? [];
   if (!path) return [];
-  const error = new RelightError("CONFIGURATION_INVALID", `the hardened service cannot see ${path}`, {
-    hint: `Move that below /etc/relight, /var/lib/relight or /srv, and correct ${settings.file}`,
-  });
+  const error = new RelightError(
+    "CONFIGURATION_INVALID",
+    `the systemd sandbox prevents the service from accessing ${path}`,
+    {
+      hint: `Use a path under /etc/relight, /var/lib/relight or /srv, and update ${settings.file}`,
+    },
+  );
   return [{ what: "service", text: error.message, error }];
 }
 
@@ -96,8 +107,8 @@ async function movedProgram({ service }: AgentTrial): Promise<readonly Tried[]> 
   const words = /^ExecStart=(.*) agent /m.exec(text)?.[1]?.match(/(?<=")\/[^"\\%]*(?=")/g) ?? [];
   const gone = words.find((path) => !existsSync(path));
   if (!gone) return [];
-  const error = new RelightError("CONFIGURATION_INVALID", `its unit starts ${gone}, which is gone`, {
-    hint: `Correct ExecStart in ${service?.unit}, and in its copy below /etc/systemd/system.`,
+  const error = new RelightError("CONFIGURATION_INVALID", `the systemd unit runs ${gone}, which no longer exists`, {
+    hint: `Update ExecStart in ${service?.unit} and in the installed unit under /etc/systemd/system.`,
   });
   return [{ what: "service", text: error.message, error }];
 }

@@ -9,7 +9,7 @@ import { strongPassword } from "./try-answers.ts";
 export async function addWebUser(directory: string, name: string): Promise<string> {
   const [users, passwordFile] = [join(directory, "users"), join(directory, `password-of-${encodeURIComponent(name)}`)];
   const known = await readFile(users, "utf8").catch(() => "");
-  if (known.trim() && readUsers(known, users).has(name)) return `${name} is in ${users} already`;
+  if (known.trim() && readUsers(known, users).has(name)) return `user ${name} already exists in ${users}`;
   // An earlier run may have left the password.
   await writePrivate(passwordFile, `${strongPassword()}\n`);
   const line = await userLine(name, (await readFile(passwordFile, "utf8")).trim());
@@ -17,5 +17,5 @@ export async function addWebUser(directory: string, name: string): Promise<strin
   await appendFile(users, `${separator}${line}\n`, { mode: 0o600, flush: true }).catch(
     fileSystemFailure(`cannot write ${users}`),
   );
-  return `${name} may undo; move the password from ${passwordFile} to a password manager`;
+  return `created user ${name} with restore permission; move the password from ${passwordFile} to a password manager`;
 }
