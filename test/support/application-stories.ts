@@ -64,8 +64,8 @@ export async function workersGoOn(setting: Setting, kinds: readonly ClientKind[]
     const isPast = client.kind.includes("ordered") && setting.way === "swap";
     await expectAll(client, [...(isPast ? [] : old), ...acknowledged(publisher)]);
   }
-  assert.doesNotMatch(said, /restart(?! servers)|cut off|reset consumer/i);
-  assert.equal(said.match(/all data is sent/g)?.length ?? 0, setting.way === "swap" ? 1 : 0, said);
+  assert.doesNotMatch(said, /restart(?! servers)|interrupted|reset consumer/i);
+  assert.equal(said.match(/upload complete/g)?.length ?? 0, setting.way === "swap" ? 1 : 0, said);
   for (const kind of pulling) {
     const { config } = await jsRequest<ConsumerInfo>(stage.nc, `CONSUMER.INFO.ORDERS.${consumerOf(kind)}`);
     assert.deepEqual([config.max_expires, config.description], [undefined, undefined]);
@@ -87,7 +87,7 @@ async function watcherGoesOn(setting: Setting): Promise<boolean> {
     await jsRequest(stage.nc, "STREAM.DELETE.KV_conf");
     return await stage.expect(0, ...undo(setting, "conf"));
   });
-  assert.match(said, /restart its watchers/);
+  assert.match(said, /restart the bucket's watchers/);
   await eventually(() => bucket.put("b", "afterwards"));
   await expectAll(watcher, ["afterwards"]);
   return true;
@@ -145,7 +145,7 @@ async function fullServer(setting: Setting): Promise<boolean> {
       500,
     );
   }
-  await expectRefusal(stage, setting, /max_file_store, and there is no room/);
+  await expectRefusal(stage, setting, /not enough storage: .*max_file_store/);
   await publishOne(other, { subject: "T", payload: "afterwards" });
   return true;
 }
@@ -155,7 +155,7 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   if (setting.size === 3) {
     await using stage = await UndoStage.start(setting);
     await purged(stage, 100, 1);
-    assert.match(await stage.expect(0, ...undo(setting, "S")), /Relight cannot see their disks/);
+    assert.match(await stage.expect(0, ...undo(setting, "S")), /cannot check free disk space, only JetStream limits/);
     return true;
   }
   using disk = SmallDisk.mount(20);
@@ -167,7 +167,7 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   await expectRefusal(
     stage,
     setting,
-    /on the server's disk, .*no room.*other streams may have stopped.*restart that nats-server/s,
+    /not enough disk space: .*other streams may have stopped.*restart the affected nats-server/s,
   );
   return true;
 }
@@ -225,7 +225,7 @@ async function queueOrigin(setting: Setting): Promise<boolean> {
   };
   const [said] = await Promise.all([undoing, publish()]);
   if (!canPause) {
-    assert.match(said, /"EDGE" would drop messages.*nothing was changed/);
+    assert.match(said, /work queue "EDGE" during the swap would be lost.*nothing was changed/);
     return true;
   }
   // A mirror notices a gap only when a message follows it.
@@ -259,7 +259,7 @@ async function firedSchedule(setting: Setting): Promise<boolean> {
     );
   }
   await purgeStream(stage.nc, "JOBS", { filter: "JOBS.old" });
-  assert.match(await stage.expect(0, ...undo(setting, "JOBS")), /Left out: 1 one-time schedule/);
+  assert.match(await stage.expect(0, ...undo(setting, "JOBS")), /warning: skipping 1 one-time schedule/);
   // A schedule that is due fires within a second.
   await sleep(2_000);
   assert.deepEqual([await countOf("pay"), (await stage.info("JOBS")).state.messages], [1, old.length + 1]);

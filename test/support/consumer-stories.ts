@@ -109,8 +109,11 @@ export const consumerStories = {
     await scene.relight(0, "backup", scene.name);
     assert.deepEqual(await scene.listed(), ["ship"]);
     const said = await scene.undoShip();
-    assert.match(said, /up to 10 messages twice[\s\S]*skips 17 messages[\s\S]*has all messages/);
-    assert.equal(said.includes("built again"), !stage.resets);
+    assert.match(
+      said,
+      /Up to 10 messages may be delivered twice.*17 previously acknowledged messages will be skipped.*All messages that the consumer needs/s,
+    );
+    assert.equal(said.includes("rebuilt"), !stage.resets);
     await scene.apply("ship");
     assert.deepEqual(await scene.consumeAll("ship", 14), scene.sent.slice(20));
     await scene.assertUntouched();
@@ -125,7 +128,7 @@ export const consumerStories = {
     await scene.send(6);
     await scene.consume("ship", 2);
     assert.deepEqual(await scene.listed(), ["ship"]);
-    assert.match(await scene.undoShip(), /gets 5 messages that it has missed[\s\S]*--keep-order/);
+    assert.match(await scene.undoShip(), /will receive 5 missed messages[\s\S]*--keep-order/);
     await scene.apply("ship", successor);
     const got = await scene.consumeAll("ship", 6);
     assert.deepEqual(got.toSorted(), ["m21", "m23", "m25", "m27", "m29", "m35"]);
@@ -138,7 +141,7 @@ export const consumerStories = {
     await scene.delete("ship");
     await scene.relight(0, "backup", scene.name);
     assert.deepEqual(await scene.listed(), ["ship"]);
-    assert.match(await scene.undoShip(), /Consumer "ship" is back, and goes on at sequence 21/);
+    assert.match(await scene.undoShip(), /Consumer "ship" was recreated and will resume at sequence 21/);
     const { config, paused } = await scene.info("ship");
     assert.deepEqual([config.max_deliver, config.description, Boolean(paused)], [7, "ships orders", false]);
     await scene.apply("ship", settings);
@@ -148,11 +151,11 @@ export const consumerStories = {
 
   async "a time replays what a bad deploy has acknowledged"(stage: ConsumerStage) {
     const scene = await ConsumerScene.open("REPLAY", stage);
-    assert.match(await scene.undoShip(), /left as it is[\s\S]*add --at/);
+    assert.match(await scene.undoShip(), /Nothing to undo[\s\S]*pass --at/);
     const before = new Date().toISOString();
     await scene.consume("ship", 8);
     await scene.relight(0, "backup", scene.name);
-    assert.match(await scene.undoShip("--at", before), /8 messages that it has had will be delivered again/);
+    assert.match(await scene.undoShip("--at", before), /8 messages will be redelivered/);
     assert.deepEqual(await scene.listed(), []);
     assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20));
     await scene.assertUntouched();

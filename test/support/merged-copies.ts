@@ -143,7 +143,10 @@ export const mergedCopies = {
   "gives copies that were created again with their origin each message once": async (site) => {
     const streams = await loseEverything(site, "E");
     const [alone] = await site.restore(["E_MIRROR"], { ifExists: "merge", repository: site.repository });
-    assert.match(alone && "error" in alone ? `${alone.error.hint}` : "", /Take both in one run/);
+    assert.match(
+      alone && "error" in alone ? `${alone.error.hint}` : "",
+      /Merge the mirror and its origin stream together/,
+    );
     await merge(site, streams);
     await assertAllBack(site, "E");
     const again = await merge(site, streams);
@@ -184,7 +187,10 @@ export const mergedCopies = {
     };
     const plan = (await merge(site, ["G"], { agree })).get("G")?.plan;
     assert.deepEqual(plan?.merge?.renumbered, { messages: 50, firstSequence: 51, lastSequence: 100, by: 50 });
-    assert.match(plan?.warnings.join("\n") ?? "", /mirror "G_MIRROR" .* from 51 on, so it will hold some twice/);
+    assert.match(
+      plan?.warnings.join("\n") ?? "",
+      /mirror "G_MIRROR" .* resume at sequence 51 and store some messages twice/,
+    );
     await site.holds("G", [...old, ...many]);
   },
 

@@ -29,9 +29,9 @@ export const pendingStories = {
     await leavePending(scene);
     await scene.backUp();
     const before = new Date().toISOString();
-    assert.match(await scene.undoShip("--at", before), /left as it is/);
+    assert.match(await scene.undoShip("--at", before), /Nothing to undo/);
     await scene.consume("ship", 9);
-    assert.match(await scene.undoShip("--at", before), /10 messages that it has had will be delivered again/);
+    assert.match(await scene.undoShip("--at", before), /10 messages will be redelivered/);
     assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20));
     await scene.assertUntouched();
   },
@@ -44,7 +44,7 @@ export const pendingStories = {
     const plan = await scene.undoShip("--at", before);
     // Clusters of 2.15 do not reveal which messages are pending.
     const expected = /1 earlier message pending/.test(plan) ? ["m31", "m41", "m42"] : scene.sent.slice(30);
-    assert.match(plan, new RegExp(`${expected.length} messages that it has had`));
+    assert.match(plan, new RegExp(`${expected.length} messages will be redelivered`));
     assert.deepEqual((await scene.consumeAll("ship", expected.length)).toSorted(), expected);
     assert.deepEqual(await scene.texts(), scene.sent);
   },
@@ -55,7 +55,7 @@ export const pendingStories = {
     await scene.apply("ship", { ...patient, deliver_policy: "new" });
     await scene.send(1);
     const pending = await leavePending(scene);
-    assert.match(await scene.undoShip(), /gets 10 messages that it has missed/);
+    assert.match(await scene.undoShip(), /will receive 10 missed messages/);
     await answer(scene.nc, pending, "-NAK");
     assert.deepEqual((await scene.consumeAll("ship", 11)).toSorted(), scene.sent.slice(20));
     await scene.assertUntouched();
@@ -67,7 +67,7 @@ export const pendingStories = {
     await scene.send(2);
     await scene.consume("ship", 12);
     await scene.delete("ship");
-    assert.match(await scene.undoShip("--at", before), /may get up to 12 messages twice/);
+    assert.match(await scene.undoShip("--at", before), /Up to 12 messages may be delivered twice/);
     assert.deepEqual(await scene.consumeAll("ship", 12), scene.sent.slice(20));
   },
 } as const;

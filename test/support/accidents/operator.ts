@@ -54,7 +54,7 @@ export class Operator {
     return new AgentProcess(home, join(home, "relight.yaml"), [
       `server: ${this.#urlOf(this.#port)}`,
       `repository: ${this.#repository}`,
-      ...["listen: 0", "lose at most: 10s", "drill: {every: never}"],
+      ...["listen: 0", "rpo: 10s", "drill: {every: never}"],
     ]);
   }
 
@@ -88,7 +88,7 @@ export class Operator {
 
   /** The notes that a controller has created a consumer before the restore did, so that its repeats are not counted. */
   get overtaken(): readonly string[] {
-    return this.story.filter((line) => line.includes("a client or an election reset"));
+    return this.story.filter((line) => line.includes("a client or a leader election reset"));
   }
 
   /** How many messages a consumer may get twice, as the commands said. */
@@ -100,7 +100,7 @@ export class Operator {
 
   /** Whether a run that followed a kill has said that an election has reset the consumer, or may have. */
   mayBeReset(consumer: string): boolean {
-    const said = /it is unknown whether consumer.* repeated or skipped messages|has lost its position/;
+    const said = /cannot determine whether consumer.* repeated or skipped messages|lost its position/;
     return this.story.some((line) => said.test(line) && line.includes(consumer));
   }
 

@@ -171,7 +171,7 @@ export const accidents: readonly Accident[] = [
       await world.expect(13, "relight verify --read-data");
       await alarm();
       await world.backedUp();
-      assert.doesNotMatch(await world.expect(1, "relight status"), /might not come back/);
+      assert.doesNotMatch(await world.expect(1, "relight status"), /may not be restorable/);
       const accept = /^ *(relight verify --accept-damage.*)$/m.exec(await world.expect(13, "relight verify"))?.[1];
       await world.expect(0, accept ?? assert.fail("verify names no command"));
       await world.expect(0, "relight verify --read-data");

@@ -77,7 +77,7 @@ export class World implements AsyncDisposable {
     await writeFile(system, JSON.stringify({ url, user: "sys", password: "sys" }));
     const settings = [
       ...[`server: ${url}`, "user: app", `password: ${password}`, `repository: ${this.repository}`, "site: prod"],
-      ...[`lose at most: ${loseAtMostMs / 1_000}s`, "backup: {every: 2s}", 'exclude: ["TMP_*"]', "listen: 127.0.0.1:0"],
+      ...[`rpo: ${loseAtMostMs / 1_000}s`, "backup: {every: 2s}", 'exclude: ["TMP_*"]', "listen: 127.0.0.1:0"],
       ...(this.cluster ? [`system context: ${system}`] : []),
     ];
     await writeFile(this.#file, `${settings.join("\n")}\n`);

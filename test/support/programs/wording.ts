@@ -7,12 +7,15 @@ export type Handwork = "keep the devices away" | "restart the servers" | "restar
 
 type Patterns = readonly (readonly [RegExp, Handwork])[];
 
-const preparations: Patterns = [[/1\. Keep the devices away/, "keep the devices away"]];
+const preparations: Patterns = [[/1\. Disable MQTT/, "keep the devices away"]];
 
 /** A note or a warning that a worker "may need a restart" names nobody, so only a fault counts for the worker. */
 const laterSteps: Patterns = [
-  [/\b(?:Restart the server|Restart those servers|restart every server that accepts)\b/, "restart the servers"],
-  [/WRONG: .*\n *Restart (?:all )?its workers?\b/, "restart the worker"],
+  [
+    /\b(?:Restart the server|Add the block back and restart|restart every server that accepts)\b/,
+    "restart the servers",
+  ],
+  [/Action required: .*\n *Restart (?:all clients of the consumer|the consumer's clients?)\b/, "restart the worker"],
   [/litestream replicate -once -force-snapshot/, "write a full copy"],
 ];
 
@@ -24,11 +27,11 @@ export function handworkIn(text: string): Readonly<Record<"before" | "after", re
 
 /** No accident of this soak was meant, and the way back leads to the state before a recovery. */
 const applies = ({ condition, sentence }: Instruction): boolean =>
-  (condition !== "never" || /\bnot meant\b/.test(sentence)) && !/^To go back|^Earlier/.test(sentence);
+  (condition !== "never" || /\bunintended\b/.test(sentence)) && !/^To roll back|^Earlier/.test(sentence);
 
 /** The commands that bring data back. Those of the summary only get what a recovery has left out. */
 export const recoveriesIn = (text: string): readonly string[] =>
-  instructionsIn(text.replace(/^Back:.*/ms, ""))
+  instructionsIn(text.replace(/^Restored:.*/ms, ""))
     .filter(applies)
     .flatMap(({ command = "" }) => (/^relight (?:undo|restore) /.test(command) ? [command] : []));
 
@@ -37,8 +40,8 @@ const numberOf = (digits: string): number => Number(digits.replaceAll(",", ""));
 const sumOf = (text: string, pattern: RegExp): number =>
   [...text.matchAll(pattern)].reduce((sum, [, digits = ""]) => sum + numberOf(digits), 0);
 
-const mayRepeat = /may get up to ([\d,]+) (?:other )?messages? twice/g;
-const willRepeat = /([\d,]+) messages? (?:that it has had )?will be delivered again/g;
+const mayRepeat = /up to ([\d,]+) (?:other )?messages? (?:may be delivered )?twice/gi;
+const willRepeat = /([\d,]+) messages? will be redelivered/g;
 
 /** How many messages a command says may or will be delivered again. Its result corrects the plan's certain number. */
 export function repeatsIn(output: string): number {
@@ -48,9 +51,9 @@ export function repeatsIn(output: string): number {
 
 const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 
-const gapPattern = /^ {2}(\S+): (?:([\d,]+) messages?, )?.*between (\S+ \S+) UTC and (\S+ \S+) UTC/gm;
+const gapPattern = /^ {2}(\S+): (?:([\d,]+) messages? written )?.*between (\S+ \S+) UTC and (\S+ \S+) UTC/gm;
 
-const replacedPattern = /^ {2}(\S+): ([\d,]+) messages? of the stream that was replaced/gm;
+const replacedPattern = /^ {2}(\S+): ([\d,]+) messages? from the replaced stream/gm;
 
 /** What a result says is lost of a stream, or given up by a replacement. Times are cut to whole seconds. */
 export function gapsIn(text: string, stream: string): readonly Gap[] {

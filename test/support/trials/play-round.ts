@@ -129,14 +129,14 @@ class Operator {
         tried.add(printed.join(" "));
         await this.#run(`as it says: relight ${printed.join(" ")}`, printed);
       } else {
-        if (/servers under all the old names/.test(text) && !tried.has("old names")) {
+        if (/a server under each original name/.test(text) && !tried.has("old names")) {
           tried.add("old names");
           await this.#replaceLost();
         }
-        const [, needed] = /(one|\d+) (?:more|new) servers?\b/.exec(text) ?? [];
+        const [, needed] = /\bAdd (\d+) (?:new )?servers?\b/.exec(text) ?? [];
         if (needed && !tried.has("add-node")) {
           tried.add("add-node");
-          for (let added = 0; added < (Number(needed) || 1); added++) {
+          for (let added = 0; added < Number(needed); added++) {
             const { name } = await this.#scene.trial.cluster.add();
             this.#scene.teller.tell(`${name} is added`);
           }
@@ -213,6 +213,6 @@ class Operator {
 
 /** The summary line of a run, if there is one. */
 function summaryOf(said: CommandResult | undefined): string {
-  const line = said?.text.split("\n").findLast((one) => /^(?:ok|LEFT|FAILED|CANCELLED|relight:)\s/.test(one));
+  const line = said?.text.split("\n").findLast((one) => /^(?:ok|INCOMPLETE|FAILED|CANCELLED|relight:)\s/.test(one));
   return line === undefined ? "" : `: ${line}`;
 }

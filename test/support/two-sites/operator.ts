@@ -60,7 +60,7 @@ export class Operator {
     const result = await this.#shared.run(host?.place, words);
     const where = host ? `${host.mark} at ${host.place.url}` : "-";
     this.#log.push(`  ${where}: ${words} => ${result.code} ${result.stderr.trim().split("\n", 3).join(" | ")}`);
-    assert.doesNotMatch(result.stderr, /INTERNAL|a fault of Relight/);
+    assert.doesNotMatch(result.stderr, /INTERNAL|Report this as a bug/);
     return result;
   }
 
@@ -88,7 +88,7 @@ export class Operator {
   /** Lets an agent run until it has made a backup. The host must have new messages. */
   async runAgent(host: Host): Promise<void> {
     const content = await liveContent(host);
-    const settings = [`server: ${host.place.url}`, `repository: ${this.#shared.address}`, "lose at most: 1h"];
+    const settings = [`server: ${host.place.url}`, `repository: ${this.#shared.address}`, "rpo: 1h"];
     const rest = [
       "drill: false",
       "listen: 127.0.0.1:0",
@@ -127,8 +127,11 @@ export class Operator {
 
   async #react(host: Host, printed: string): Promise<void> {
     const { owner } = host;
-    if (host !== owner.host && /If those servers are still the site/.test(printed)) await this.backUp(owner.host);
-    if (host === owner.host && /Only if these servers have replaced|If \S+ has really moved there/.test(printed)) {
+    if (host !== owner.host && /If the previous servers are still in use/.test(printed)) await this.backUp(owner.host);
+    if (
+      host === owner.host &&
+      /If these servers have (?:permanently )?replaced|If site \S+ has moved to these servers/.test(printed)
+    ) {
       await this.move(owner);
     }
     await this.follow(printed);
@@ -163,7 +166,7 @@ export class Operator {
       const [first] = questions;
       const isTrue = (one: (typeof questions)[number]): boolean =>
         one.other_site === first?.other_site && realOf(one.site)?.name === one.other_site;
-      const question = (/read those first/.test(first?.hint ?? "") && questions.find(isTrue)) || first;
+      const question = (/review them first/.test(first?.hint ?? "") && questions.find(isTrue)) || first;
       if (question === undefined) return;
       assert.ok(round < 8, `the answers do not end the question: ${question.text}`);
       this.#log.push(`  ${question.text}`);

@@ -76,7 +76,7 @@ export async function tellStory(seed: number, steps: number, log: string[]): Pro
   /** Returns whether the restore has brought anything. */
   const restoreOnto = async (host: Host): Promise<boolean> => {
     const { stderr } = await operator.run(host, `restore latest --site ${host.owner.name}`);
-    if (!/needs a decision/.test(stderr)) return (await liveTexts(host)).length > 0;
+    if (!/blocked by a site conflict/.test(stderr)) return (await liveTexts(host)).length > 0;
     await operator.answer();
     return false;
   };

@@ -91,9 +91,9 @@ async function recoverCluster(page: PageClient, terminal: Terminal, document: Cl
   const job = await page.post<JobDocument>("/api/recover", { plan, confirm });
   const { text, hint } = await page.ended(job);
   // The web UI cannot accept the loss of a mirror. Its hint refers to the command.
-  if (hint.includes("has damaged mirror")) return await terminal.paste(command);
-  const leftCount = Number(/(\d+) things? (?:is|are) left/.exec(text)?.[1]);
-  const checkCount = hint.match(/its lag proves nothing|may copy all its messages again/g)?.length;
+  if (hint.includes("was corrupted by the server")) return await terminal.paste(command);
+  const leftCount = Number(/(\d+) items? needs? attention/.exec(text)?.[1]);
+  const checkCount = hint.match(/its reported lag is unreliable|may copy all messages a second time/g)?.length;
   terminal.hasManualChecks = leftCount === checkCount;
   if (!terminal.hasManualChecks) await awaitJob(page, terminal, job);
 }

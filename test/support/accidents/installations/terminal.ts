@@ -45,7 +45,7 @@ export class Terminal {
 
   /** Returns whether a result, as text or JSON, reports such a mirror. */
   recordDamagedMirrors(result: string): boolean {
-    const reports = [...result.matchAll(/its mirror \\?"([^"\\]+)\\?" counts more messages than sequences/g)];
+    const reports = [...result.matchAll(/mirror \\?"([^"\\]+)\\?" is corrupt: its message count exceeds/g)];
     for (const [, name = ""] of reports) this.damagedMirrors.add(name.split("/").at(-1) ?? "");
     return reports.length > 0;
   }
@@ -56,7 +56,7 @@ export class Terminal {
     const unfinished = left.filter(({ step }) => !step?.startsWith("ask:flow:"));
     this.hasManualChecks ||= unfinished.length < left.length;
     if (unfinished.length === 0) return;
-    const damaged = unfinished.flatMap(({ text }) => /has damaged mirror (\S+):/.exec(text)?.[1] ?? []);
+    const damaged = unfinished.flatMap(({ text }) => /mirror (\S+) was corrupted by the server/.exec(text)?.[1] ?? []);
     const keys = [...new Set(damaged)].filter((key) => !args.includes(key));
     if (keys.length === 0) throw new Error(`cluster apply has left: ${JSON.stringify(unfinished).slice(0, 900)}`);
     for (const key of keys) this.releasedCopies.add(key.split("/").at(-1) ?? "");

@@ -31,10 +31,10 @@ describe("the judge of pipelines", () => {
   it("holds redeliveries to the numbers and warnings of the plan", () => {
     const exceeded = ["unplanned redelivery"];
     assert.deepEqual(judgeDeliveries([2, 3], {}), exceeded);
-    const warnings = ['consumer "ship": a restore delivers again from sequence 2'];
+    const warnings = ['consumer "ship": messages will be redelivered from sequence 2'];
     assert.deepEqual(judgeDeliveries([2, 3], { warnings }), []);
     assert.deepEqual(judgeDeliveries([1, 3], { warnings }), exceeded);
-    assert.deepEqual(judgeDeliveries([3, 4], { warnings: ["the work queue hands out up to 1 job"] }), exceeded);
+    assert.deepEqual(judgeDeliveries([3, 4], { warnings: ["the work queue will deliver up to 1 job"] }), exceeded);
     const redeliveries = [{ consumer: "ship", atMost: 2, deliveredBeforeBackup: 1 }];
     assert.deepEqual(judgeDeliveries([2, 3, 5], { redeliveries }), []);
     assert.deepEqual(judgeDeliveries([1, 2], { redeliveries }), exceeded);

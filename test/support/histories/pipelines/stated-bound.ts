@@ -15,9 +15,9 @@ export interface StatedPlan {
 /** What a plan says about redeliveries to a consumer. If it says nothing, no acknowledged message may be repeated. */
 export function readStatedBound(plan: StatedPlan, consumer: string): RedeliveryBound {
   const warnings = plan.warnings.filter((text) => text.includes(`"${consumer}"`));
-  const fromSequence = findNumber(warnings, /again from sequence ([\d,]+)/);
-  const warnsOfRepeats = fromSequence !== undefined || warnings.some((text) => text.includes("is set back"));
-  const maxJobs = findNumber(plan.warnings, /hands out up to ([\d,]+) job/) ?? Infinity;
+  const fromSequence = findNumber(warnings, /redelivered from sequence ([\d,]+)/);
+  const warnsOfRepeats = fromSequence !== undefined || warnings.some((text) => /uses its position from \d/.test(text));
+  const maxJobs = findNumber(plan.warnings, /will deliver up to ([\d,]+) job/) ?? Infinity;
   const stated = plan.redeliveries?.find((entry) => entry.consumer === consumer);
   return {
     maxRestored: Math.min(maxJobs, stated?.atMost ?? Infinity),

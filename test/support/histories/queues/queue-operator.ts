@@ -53,7 +53,7 @@ export class QueueOperator implements AsyncDisposable {
     const hooks = await startHooks();
     // With rare backups, only the follower can have the newest jobs.
     const schedule = isFollowed
-      ? [`targets: { "*": { lose at most: ${followedRpoMs / 1_000}s } }`, "backup: { every: 5m }"]
+      ? [`targets: { "*": { rpo: ${followedRpoMs / 1_000}s } }`, "backup: { every: 5m }"]
       : ["backup: { every: 3s }"];
     return new QueueOperator(directory, hooks, [
       `context: ${JSON.stringify(accounts.map(contextFile))}`,
