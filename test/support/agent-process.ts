@@ -44,6 +44,12 @@ export class AgentProcess implements AsyncDisposable {
     });
   }
 
+  /** Waits until the web UI is listening, and returns its URL. */
+  async webUrl(): Promise<string> {
+    const { text } = await this.says("page");
+    return /https?:\/\/\S+/.exec(text)?.[0] ?? assert.fail(`no URL in: ${text}`);
+  }
+
   get pid(): number {
     return this.#process.child.pid ?? 0;
   }

@@ -40,8 +40,8 @@ export class AgentScene implements AsyncDisposable {
     this.#session = story.session;
     this.#settings = [
       ...[`server: ${story.server.url}`, "repository: store", "listen: 0", "drill: {every: never}"],
-      "expect purges: [ORDERS, USERS]",
-      `lose at most: ${loseAtMostMs / 1_000}s`,
+      "expect_purges: [ORDERS, USERS]",
+      `rpo: ${loseAtMostMs / 1_000}s`,
       `alarms: {webhook: ${hookUrl}}`,
     ];
     this.streams = new BusyStreams(() => this.#session, dice);

@@ -27,11 +27,11 @@ export class Agent implements AsyncDisposable {
     this.#page = `http://127.0.0.1:${port}`;
     this.#process = new AgentProcess(directory, this.file, [
       `context: ${join(directory, "app.json")}`,
-      `system context: ${join(directory, "sys.json")}`,
+      `system_context: ${join(directory, "sys.json")}`,
       `repository: ${join(directory, "repository")}`,
       "drill: false",
       `listen: 127.0.0.1:${port}`,
-      "page: {sign in: users, allow: [backup]}",
+      "web: {users_file: users, allow: [backup]}",
       ...settings,
     ]);
   }

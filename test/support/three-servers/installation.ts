@@ -74,7 +74,7 @@ export async function startInstallation(
   const init = await paste("relight init --no-encryption -r repository");
   assert.equal(init.code, 0, init.stdout);
   const pager = opened.use(new Pager(join(directory, "alarms.jsonl"), transcript));
-  const settings = [`alarms: {command: ${JSON.stringify(pager.command)}}`, `verify replicas: {every: ${verifyEvery}}`];
+  const settings = [`alarms: {command: ${JSON.stringify(pager.command)}}`, `verify_replicas: {every: ${verifyEvery}}`];
   const agent = opened.use(await Agent.start(directory, settings));
   transcript.note(`nats-server ${cluster.version} runs; AUDIT is on ${victim.name}`);
   const owned = opened.move();

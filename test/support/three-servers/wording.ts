@@ -24,25 +24,25 @@ export interface Instruction {
 const script = /(?<=^On nats-\d, move .* aside: )mkdir .*/;
 
 const handworks: readonly (readonly [RegExp, Handwork])[] = [
-  [/Free or repair (?:the|its) storage/, "free the disk"],
-  [/^Stop (?:the nats-server of )?nats-\d/, "stop"],
+  [/Free up or repair the (?:server's )?storage/, "free the disk"],
+  [/^Stop (?:nats-server on )?nats-\d/, "stop"],
   [script, "run its script"],
-  [/^Start (?:it|nats-\d.*) again|\brestart (?:it|them)\b/, "start"],
-  [/move its store directory aside, and start it under the same name/i, "start empty"],
+  [/^Restart nats-\d|^Start the server again|\brestart (?:it|the servers?)\b(?! under)/, "start"],
+  [/move (?:the|its) store directory aside,? and restart (?:it )?under the same name/i, "start empty"],
   [/add (?:a server with a new name|servers with new names)/, "add a server"],
 ];
 
 const conditions: readonly (readonly [RegExp, Condition])[] = [
   // No failure of the soak was intended, and there are always backups.
-  [/^If .*\b(?:intended|meant|on purpose)\b|^If there is no backup/, "never"],
-  [/^If .* will never return|^See what else/, "the name is lost"],
-  [/^After a start with an empty store/, "a store was emptied"],
-  [/^Then look again/, "the name is kept"],
+  [/^If .*\bintentional(?:ly)?\b|^If no backup exists/, "never"],
+  [/^If nats-\d.* (?:is|are) permanently lost|^List other recovery options/, "the name is lost"],
+  [/^After a restart with an empty store/, "a store was emptied"],
+  [/^Check the (?:status|plan) again/, "the name is kept"],
 ];
 
 const repetitions: readonly (readonly [RegExp, Instruction["until"]])[] = [
-  [/^Repeat this until .* leads/, "one of the servers leads"],
-  [/repeat that while .* catches up/, "it succeeds"],
+  [/^Repeat until .* is the leader/, "one of the servers leads"],
+  [/retry while .* catches up/, "it succeeds"],
 ];
 
 /** The instructions of an alarm's cure or of a command's output, in their order. */
@@ -87,15 +87,15 @@ const gapPatterns: readonly (readonly [RegExp, (stream: string, ...found: string
     (stream, from, until) => ({ stream, from: timeOf(from), until: timeOf(until) + 1_000 }),
   ],
   [
-    /APP\/(\w+) (?:seems to have )?lost (?:its last )?sequences? ([\d,]*\d)(?: to ([\d,]*\d))?/g,
+    /APP\/(\w+) (?:appears to have )?lost (?:sequences? |its last sequence number \()([\d,]*\d)(?: to ([\d,]*\d))?/g,
     (stream, first, last = first) => ({ stream, firstSequence: numberOf(first), lastSequence: numberOf(last) }),
   ],
   [
-    /APP\/(\w+) (?:seems to have )?lost its last sequences up to ([\d,]*\d)/g,
+    /APP\/(\w+) (?:appears to have )?lost the most recent messages up to sequence ([\d,]*\d)/g,
     (stream, last) => ({ stream, firstSequence: 1, lastSequence: numberOf(last) }),
   ],
   [
-    /APP\/(\w+) (?:seems to have )?lost [^.]*, and perhaps \w+ from (\S+) (\S+) to (?:(\S+) )?(\S+) UTC/g,
+    /APP\/(\w+) (?:appears to have )?lost [^.]*, and possibly (?:other )?messages published from (\S+) (\S+) to (?:(\S+) )?(\S+) UTC/g,
     (stream, day, from, lastDay = day, until = "") => ({
       stream,
       from: timeOf(`${day} ${from}`),
