@@ -57,13 +57,13 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     await agent.says("following", /NEWS\/FEED/);
     const bank = await site.addAccount({ name: "BANK", key: "none" });
     await addStream(site, "BANK/LEDGER", 3);
-    await agent.says("alarm", /^account BANK cannot be read/);
+    await agent.says("alarm", /^cannot access account BANK/);
     const { state, headline } = await story.status();
     assert.deepEqual([state, headline[0]], ["wrong", "Account BANK cannot be backed up."]);
-    assert.match(headline.join(" "), /BANK\/LEDGER would be lost completely/);
-    assert.doesNotMatch(headline.join(" "), /safe/);
+    assert.match(headline.join(" "), /Unprotected: BANK\/LEDGER/);
+    assert.doesNotMatch(headline.join(" "), /\bprotected/);
     const checked = await story.relight("agent", "--config", story.file, "--check");
-    assert.match(checked.stdout, /backs up 2 streams of NEWS and SHOP\nFAILED {2}account BANK: no key below/);
+    assert.match(checked.stdout, /will back up 2 streams in NEWS and SHOP\nFAILED {2}account BANK: no signing key/);
     await writeSeed(site.signingKeys, bank.signingKey);
     await story.isSafe("BANK/LEDGER 3", "NEWS/FEED 2", "SHOP/ORDERS 5");
     await agent.says("alarm-ended", /BANK/);
@@ -78,9 +78,9 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     for (const name of names) await addStream(site, `${name}/ORDERS`, 5);
     const command = `credentials command: cat "${site.directory}/$1.creds"`;
     const agent = story.start([...allAccounts, command, "lose at most: 1m"]);
-    await agent.says("alarm", /^3 accounts \(A, B and C\) cannot be read/);
+    await agent.says("alarm", /^cannot access or back up 3 accounts \(A, B and C\)/);
     for (const name of names) await site.credsFile(name);
-    await agent.says("alarm-ended", /cannot be read/);
+    await agent.says("alarm-ended", /cannot access/);
     await story.isSafe(...names.map((name) => `${name}/ORDERS 5`));
     assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 1);
     await jsRequest(await site.connect("B"), "STREAM.DELETE.ORDERS");
@@ -117,7 +117,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     });
     await undo(() => paste("relight undo SHOP/ORDERS --yes && relight backup", { RELIGHT_CONFIG: story.file }));
     await undo(async () => {
-      const page = (await agent.says("page")).text.replace("the web UI is at ", "");
+      const page = await agent.webUrl();
       const headers = { cookie: "" };
       const ask = async <Answer>(path: string, body?: object): Promise<Answer> => {
         const request = body ? { method: "POST", body: JSON.stringify(body) } : {};
@@ -139,7 +139,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     const { site, file } = story;
     for (const path of ["SHOP/ORDERS", "SHOP/TMP"] as const) await addStream(site, path, 5);
     const agent = story.start([...allAccounts, "exclude: TMP", "drill: {every: 7d}"]);
-    await agent.says("drill", /the whole site, with 1 stream, .*everything came back/);
+    await agent.says("drill", /^drill passed: restored the whole site \(1 stream\)/);
     await agent.stop();
     await site.wipe();
     const commands = [
@@ -159,10 +159,10 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     for (const path of ["SHOP/ORDERS", "BANK/LEDGER"] as const) await addStream(site, path, 5);
     const creds = `creds: ${await site.credsFile("SHOP")}`;
     const agent = story.start([creds]);
-    await agent.says("alarm", /does not back up the account BANK, with 1 stream/);
+    await agent.says("alarm", /not configured to back up account BANK \(1 stream\)/);
     const { state, headline } = await story.status();
     assert.equal(state, "late");
-    assert.doesNotMatch(headline.join(" "), /safe/);
+    assert.doesNotMatch(headline.join(" "), /\bprotected/);
     await agent.stop();
     await story.start([creds, 'exclude: ["BANK/*"]']).says("alarm-ended");
     await story.isSafe("SHOP/ORDERS 5");
@@ -177,7 +177,10 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
       writeFileSync(file, [...usual, `streams: [${name}]`, "exclude: [SHOP/TILL]"].join("\n"));
       return (await story.relight("agent", "--config", file, "--check")).stdout;
     };
-    assert.match(await check("SHOP/ORDERS"), /stream names: each one matches a stream\n.*leaves out 1 stream\n/);
+    assert.match(
+      await check("SHOP/ORDERS"),
+      /stream names: all names and patterns match a stream\n.*1 stream excluded\n/,
+    );
     assert.match(await check("SHOP/ORDRES"), /no stream matches SHOP\/ORDRES; did you mean SHOP\/ORDERS\?/);
   });
 
@@ -193,8 +196,8 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     await publishTo(site, "SHOP/leaf/TILL", 1);
     await story.isSafe("BANK@hub/A 1", "BANK@hub/B 1", "SHOP@hub/ORDERS 1", "SHOP@leaf/TILL 2");
     await site.servers.at(-1)?.kill();
-    await eventually(async () => assert.doesNotMatch((await story.status()).headline.join(" "), /safe/), 1_000);
-    await eventually(() => assert.match(alarms().join("\n"), /SHOP@leaf.*the domain leaf does not answer/));
+    await eventually(async () => assert.doesNotMatch((await story.status()).headline.join(" "), /\bprotected/), 1_000);
+    await eventually(() => assert.match(alarms().join("\n"), /SHOP@leaf.*domain leaf did not respond/));
     await site.halt();
     await eventually(() => assert.match(alarms().join("\n"), /the agent has not backed up .*Cause: .*connect/));
     assert.equal(alarms().filter((text) => !text.startsWith("the cluster")).length, 2, alarms().join("\n"));

@@ -19,23 +19,26 @@ describe("relight agent --check", () => {
     const account = `server: ${server.server.url}`;
     const good = await check(account, "repository: repository");
     assert.equal(good.code, 0, good.stdout + good.stderr);
-    assert.match(good.stdout, /backs up 1 of 1 stream/);
+    assert.match(good.stdout, /1 of 1 stream in account \S+ will be backed up/);
     assert.match(good.stdout, /^NOTE +alarms: /m);
     assert.match(good.stdout, /backup: every 5 minutes\n.*retention: every day; keeps all backups for 2 days/s);
     const nothing = await check(account, "repository: elsewhere", "streams: ORDRES");
     assert.equal(nothing.code, 3, nothing.stdout);
     assert.match(
       nothing.stdout,
-      /FAILED {2}repository: .*elsewhere is not a repository.*has 1 stream, and none is backed up/s,
+      /FAILED {2}repository: no repository found at .*elsewhere.*no streams to back up in account \S+ \(found 1 stream\)/s,
     );
     const copies = (place: string): readonly string[] => [`copies: {offsite: {repository: ${place}}}`];
     const same = await check(account, "repository: repository", ...copies("repository"));
-    assert.match(same.stdout, /FAILED {2}copy to offsite: .*repository is the repository that backups are written to/);
+    assert.match(same.stdout, /FAILED {2}copy to offsite: .*repository is the same repository as the source/);
     const missing = await check(account, "repository: repository", ...copies("elsewhere"));
-    assert.match(missing.stdout, /FAILED {2}copy to offsite: .* is not a repository\n.*relight init -r .*elsewhere\n/);
+    assert.match(
+      missing.stdout,
+      /FAILED {2}copy to offsite: no repository found at .*\n.*relight init -r .*elsewhere\n/,
+    );
     const wrong = await check(account, "repositry: repository");
     assert.equal(wrong.code, 2);
-    assert.match(wrong.stderr, /relight\.yaml:2:1: there is no key "repositry"; did you mean "repository"\?/);
+    assert.match(wrong.stderr, /relight\.yaml:2:1: unknown key "repositry"; did you mean "repository"\?/);
   });
 
   it("finds a mistyped stream name, and a subject that the user may not publish to", async () => {
@@ -50,7 +53,7 @@ describe("relight agent --check", () => {
     writeFileSync(file, [`server: ${strict.url}`, ...lines].join("\n"));
     const { stdout } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
     assert.match(stdout, /FAILED {2}stream names: no stream matches PAYMNTS\n/);
-    assert.match(stdout, /FAILED {2}alarm subject: this user may not publish to "alarms"/);
+    assert.match(stdout, /FAILED {2}alarm subject: the user lacks permission to publish to "alarms"/);
   });
 
   it("makes the checks of relight check, for the streams that the file covers", async () => {
@@ -66,10 +69,10 @@ describe("relight agent --check", () => {
       return runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
     };
     const all = await check();
-    assert.match(all.stdout, /FAILED {2}\S+: this user may not publish to "\$JS.API.CONSUMER.LIST.SECRET"/);
+    assert.match(all.stdout, /FAILED {2}\S+: the user lacks permission to publish to "\$JS.API.CONSUMER.LIST.SECRET"/);
     const some = await check("exclude: SECRET");
     assert.deepEqual([all.code, some.code], [3, 0], some.stdout);
-    assert.match(some.stdout, /backs up 1 of 2 streams/);
+    assert.match(some.stdout, /1 of 2 streams in account \S+ will be backed up/);
   });
 
   it("has a help that does not start it", async () => {

@@ -25,8 +25,8 @@ describe("relight agent with further repositories", () => {
     const { text: copied } = await agent.says("copy", /^copied [1-9]\d* snapshots? to offsite$/);
     assert.equal(copied.split(" ")[1], `${(await offsite.snapshots()).length}`);
     assert.equal((await story.restored({}, offsite)).messages.length, 20);
-    await agent.says("trouble", /^copy to lost failed: .*lost is not a repository$/);
-    await agent.says("alarm", /^nothing was ever copied to lost\. Cause: .*lost is not a repository$/);
+    await agent.says("trouble", /^copy to lost failed: no repository found at .*lost$/);
+    await agent.says("alarm", /^off-site copy lost has never been updated\. Cause: no repository found at .*lost$/);
     await eventually(async () => {
       const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
       assert.match(metrics, /^relight_copy_age_seconds\{copy="offsite"\} \d/m);
@@ -39,10 +39,10 @@ describe("relight agent with further repositories", () => {
     const seen = agent.lines.length;
     agent.signal("SIGHUP");
     await agent.says("copy", /^copied \d+ snapshots? to lost$/, seen);
-    await agent.says("alarm-ended", /^over: nothing was ever copied to lost/, seen);
+    await agent.says("alarm-ended", /^Resolved: off-site copy lost has never been updated/, seen);
     const said = agent.lines.map(({ text }) => text);
     assert.equal(said.filter((text) => /^copied .* offsite/.test(text)).length, 1, said.join("\n"));
-    const told = agent.lines.filter(({ type, text }) => type === "alarm" && /copied to/.test(text));
+    const told = agent.lines.filter(({ type, text }) => type === "alarm" && /off-site copy/.test(text));
     assert.equal(told.length, 1, said.join("\n"));
   });
 });

@@ -14,13 +14,13 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
     ...["lose at most: 10s", "drill: {every: never}"],
   ];
   await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
-  await agent.says("backup", /1 of them changed/);
+  await agent.says("backup", /\(1 changed,/);
 
   // As when a volume is not mounted any more.
   renameSync(store.address, `${store.address}-away`);
   await story.publish("ORDERS", 5);
   // If a write was under way, the trouble is its error, and only the alarm names the cause.
-  await eventually(() => assert.ok(agent.lines.some(({ text }) => /is not a repository any more/.test(text))));
+  await eventually(() => assert.ok(agent.lines.some(({ text }) => /no longer contains a repository/.test(text))));
   const written = existsSync(store.address) ? readdirSync(store.address, { recursive: true, encoding: "utf8" }) : [];
   assert.deepEqual(
     written.filter((name) => /^(?:packs|snapshots)./.test(name)),
@@ -32,6 +32,6 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
     rmSync(store.address, { recursive: true, force: true });
     renameSync(`${store.address}-away`, store.address);
   });
-  await agent.says("backup", /1 of them changed/, agent.lines.length);
+  await agent.says("backup", /\(1 changed,/, agent.lines.length);
   assert.equal((await story.restored({})).messages.length, 64 + 5);
 });

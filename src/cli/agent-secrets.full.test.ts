@@ -100,9 +100,11 @@ describe("a marked secret in every place that takes one", () => {
         `  alertmanager: ${withUser(hooks.url)}`,
         `  webhook: {url: "${hooks.url}/plain", token: $MARKED, headers: {X-Key: ${mark}}}`,
       ]);
-      for (const text of [/AUDIT/, /copied to near/, /copied to far/]) await agent.says("alarm", text);
+      for (const text of [/AUDIT/, /off-site copy near/, /off-site copy far/]) await agent.says("alarm", text);
       await agent.says("trouble", /Slack 2 .* status 404/);
-      await eventually(() => assert.ok(hooks.calls.some(({ path, body }) => path === "/plain" && /to far/.test(body))));
+      await eventually(() =>
+        assert.ok(hooks.calls.some(({ path, body }) => path === "/plain" && /copy far/.test(body))),
+      );
       const page = `http://127.0.0.1:${port}`;
       const signIn = (password: string): Promise<Response> =>
         fetch(`${page}/api/session`, { method: "POST", body: JSON.stringify({ user: "alice", password }) });

@@ -49,14 +49,14 @@ describe("shards of agents", { concurrency: true }, () => {
     first.signal("SIGKILL");
     await eventually(() => assert.deepEqual(site.sent("began"), ["no-shard 0/3"]));
     const { state, headline, shards } = await site.status();
-    assert.deepEqual([state, headline[0]], ["wrong", "Shard 0/3 is not backing up."]);
-    assert.doesNotMatch(headline.join(" "), /safe/);
+    assert.deepEqual([state, headline[0]], ["wrong", "Shard 0/3 is not running backups."]);
+    assert.doesNotMatch(headline.join(" "), /\bprotected/);
     assert.deepEqual(
       shards?.map(({ running }) => running),
       [false, true, true],
     );
     await site.start("0/3").says("working", /as shard 0\/3/);
-    await site.start("0/3").says("waiting", /which is shard 0\/3/);
+    await site.start("0/3").says("waiting", /, shard 0\/3\)/);
     await eventually(() => assert.deepEqual(site.sent("ended"), ["no-shard 0/3"]));
     assert.deepEqual(site.sent("began"), ["no-shard 0/3"]);
     assert.equal(others.flatMap(({ lines }) => lines.filter(({ text }) => /for all shards/.test(text))).length, 1);
@@ -89,7 +89,7 @@ describe("shards of agents", { concurrency: true }, () => {
     for (const shard of ["0/2", "1/2"]) await site.start(shard).says("backup");
     const standby = site.start("1/2");
     await standby.says("waiting");
-    const page = (await standby.says("page")).text.replace("the web UI is at ", "");
+    const page = await standby.webUrl();
     const body = JSON.stringify({ user: "alice", password: "correct horse" });
     const signedIn = await fetch(`${page}api/session`, { method: "POST", body });
     const headers = { cookie: signedIn.headers.get("set-cookie")?.split(";")[0] ?? "" };

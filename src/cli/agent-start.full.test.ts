@@ -23,15 +23,15 @@ it("an agent that starts without its repository serves the page, raises an alarm
 
   renameSync(store.address, `${store.address}-away`);
   await using agent = new AgentProcess(server.directory, file, settings);
-  const page = (await agent.says("page")).text.replace("the web UI is at ", "");
+  const page = await agent.webUrl();
   const statusOf = async (path: string, method = "GET"): Promise<number> =>
     (await fetch(page + path, { method, ...(method === "POST" && json) })).status;
   assert.deepEqual([await statusOf(""), await statusOf("healthz"), await statusOf("readyz")], [200, 200, 503]);
-  assert.match(await (await fetch(`${page}api/overview`)).text(), /is not a repository any more/);
-  await eventually(() => assert.match(hooks.calls[0]?.body ?? "", /"began":\[\{.*not a repository any more/));
+  assert.match(await (await fetch(`${page}api/overview`)).text(), /no longer contains a repository/);
+  await eventually(() => assert.match(hooks.calls[0]?.body ?? "", /"began":\[\{.*no longer contains a repository/));
 
   renameSync(`${store.address}-away`, store.address);
-  await agent.says("alarm-ended", /cannot use the repository/);
+  await agent.says("alarm-ended", /the repository is unavailable/);
   await eventually(async () => assert.equal(await statusOf("api/overview"), 200));
   await agent.says("working");
   assert.equal(await statusOf("api/backups", "POST"), 403, "a page without rights has made a backup");

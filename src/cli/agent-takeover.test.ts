@@ -13,7 +13,7 @@ describe("several agents on one repository", () => {
     await using first = start("first.yaml");
     await first.says("working");
     await using second = start("second.yaml");
-    await second.says("waiting", /another agent works: process \d+ on /);
+    await second.says("waiting", /another agent is active \(PID \d+ on /);
     first.signal("SIGSTOP");
     await second.says("working");
     first.signal("SIGCONT");

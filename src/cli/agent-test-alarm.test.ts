@@ -92,7 +92,7 @@ describe("relight agent test-alarm", () => {
 
   it("fails without a receiver", async () => {
     const { code, stderr } = await agent({}, "test-alarm");
-    assert.deepEqual([code, /names no receiver/.test(stderr)], [2, true]);
+    assert.deepEqual([code, /no notification channel/.test(stderr)], [2, true]);
   });
 });
 
@@ -111,7 +111,7 @@ it("relight agent --check refuses redirects and addresses that are gone, passes 
     "FAILED",
     "FAILED",
   ]);
-  assert.match(stdout, /only\s+`?relight\s+agent\s+test-alarm`?\s+proves/);
+  assert.match(stdout, /to\s+test\s+delivery,\s+run\s+`?relight\s+agent\s+test-alarm/);
   assert.deepEqual(
     hooks.calls.map(({ method, path, body }) => `${method} ${path} ${body}`),
     ["POST /good/api/v2/alerts []", "OPTIONS /good "],

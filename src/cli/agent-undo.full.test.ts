@@ -36,7 +36,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
   };
   const isBackedUp = (messages: number): Promise<void> =>
     eventually(async () => assert.equal((await latestEntries(repository)).get("$G/ORDERS")?.messages, messages));
-  await followHint(/created again/);
+  await followHint(/recreated/);
   await isBackedUp(2_030);
   await purgeStream(server.nc, "ORDERS");
   await followHint(/lost 2,030/);
@@ -55,7 +55,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
     saved: [],
   };
   await writeMergeNotes(repository, [note]);
-  await followHint(/an undo or merge that began at .* has not ended/);
+  await followHint(/an undo or merge started at .* did not finish/);
   await story.publish("ORDERS", 1);
   await isBackedUp(2_031);
   assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 3, JSON.stringify(agent.lines));

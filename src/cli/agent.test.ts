@@ -31,7 +31,7 @@ describe("relight agent", () => {
     const told: string[] = [];
     server.nc.subscribe("told", { callback: (_error, message) => void told.push(message.string()) });
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
-    await agent.says("backup", /1 of them changed/);
+    await agent.says("backup", /\(1 changed,/);
     await story.publish("ORDERS", 5);
     await eventually(async () => assert.equal((await story.restored({})).messages.length, 25), 500);
     await eventually(() => assert.ok(hooks.calls.some(({ path }) => path === "/beat")));
@@ -44,11 +44,11 @@ describe("relight agent", () => {
     await createStream(server.nc, config);
     await story.publish("ORDERS", 3);
     agent.signal("SIGCONT");
-    await agent.says("alarm", /ORDERS: it ends at sequence 3/);
-    await agent.says("trouble", /Slack .* was not told of an alarm: status 500/);
+    await agent.says("alarm", /ORDERS: the last sequence dropped from 25 to 3\b/);
+    await agent.says("trouble", /failed to notify Slack .*: status 500/);
     hooks.status = 200;
     const toldAt = (to: string): number =>
-      hooks.calls.filter(({ path, body }) => path === to && /ends at sequence 3/.test(body)).length;
+      hooks.calls.filter(({ path, body }) => path === to && /dropped from 25 to 3\b/.test(body)).length;
     await eventually(() => assert.ok(toldAt("/am/api/v2/alerts") > 0 && toldAt("/slack") > 0));
     await eventually(() => assert.match(told.join(), /"kind":"history"/));
     assert.equal(toldAt("/slack"), 1);
@@ -62,19 +62,19 @@ describe("relight agent", () => {
       assert.equal(overview.alarms.length, 1);
       return overview;
     }, 500);
-    assert.deepEqual([state, headline[0]], ["wrong", "ORDERS has lost data."]);
-    assert.match(alarms[0]?.text ?? "", /ORDERS: it ends at sequence 3/);
+    assert.deepEqual([state, headline[0]], ["wrong", "Data loss in ORDERS."]);
+    assert.match(alarms[0]?.text ?? "", /ORDERS: the last sequence dropped from 25 to 3\b/);
     const metrics = await ask("/metrics");
     assert.match(metrics, /^relight_stream_loss_seconds\{account="\$G",stream="ORDERS"\} \d/m);
     assert.match(metrics, /^relight_alarms\{kind="history"\} 1$/m);
 
     agent.configure([...settings, "every: 5m"]);
     agent.signal("SIGHUP");
-    await agent.says("trouble", /relight\.yaml:\d+:1: "every" belongs below "backup"/);
+    await agent.says("trouble", /relight\.yaml:\d+:1: unknown key "every"; .*under "backup"/);
     agent.configure(settings.with(2, `listen: ${new URL(hooks.url).port}`));
     const beforeTakenPort = agent.lines.length;
     agent.signal("SIGHUP");
-    await agent.says("trouble", /goes back to the old configuration.*cannot listen/);
+    await agent.says("trouble", /rolling back to the previous configuration.*cannot listen/);
     await agent.says("working", undefined, beforeTakenPort);
     agent.configure([...settings, "exclude: nothing"]);
     const seen = agent.lines.length;

@@ -60,11 +60,11 @@ describe("relight backup --all-accounts", () => {
       const cutOff = await relight(3, "backup", site.flags);
       assert.match(
         cutOff.stdout,
-        /^FAILED +APP@leaf: 1 stream not backed up \(TILL\): the domain leaf does not answer/m,
+        /^FAILED +APP@leaf: 1 stream not backed up \(TILL\): JetStream domain leaf did not respond/m,
       );
       await site.servers[1]?.kill();
       const { stdout } = await relight(3, "backup", site.flags);
-      assert.match(stdout, /^FAILED +(?:server n2: it does not answer|cluster \S+: only 2 of its 3 servers)/m);
+      assert.match(stdout, /^FAILED +(?:server n2: the server did not respond|cluster \S+: only 2 of 3 servers)/m);
       assert.doesNotMatch(stdout, /no longer/);
       const shown = (await relight(0, "show", "latest", "--site")).stdout;
       assert.equal(shown.match(/^Server /gm)?.length, 4);
@@ -99,7 +99,7 @@ describe("relight backup --all-accounts", () => {
     await addStream(site, "APP/S", 2);
     const relight = await commandsIn(site);
     await relight(0, "backup", site.flags);
-    assert.match((await relight(2, "ls", "latest", "APP/S")).stderr, /several accounts have the name APP/);
+    assert.match((await relight(2, "ls", "latest", "APP/S")).stderr, /multiple accounts are named APP/);
     const listed = await relight(0, "ls", "latest", `APP~${second.key.slice(0, 8)}/S`);
     assert.equal(listed.stdout.trim().split("\n").length, 2);
 
@@ -129,7 +129,7 @@ describe("relight backup --all-accounts", () => {
     const { code, stdout } = await pasteIntoShell(site.directory, line, { COMMAND: command });
     assert.equal(code, 3, stdout);
     assert.match(stdout, /^ok +a_+touch_made_+touch_made_\/S: 1 message$/m);
-    assert.match(stdout, /^FAILED +OTHER: .*printed a user of another account/m);
+    assert.match(stdout, /^FAILED +OTHER: .*returned a user from a different account/m);
     assert.equal(await readFile(join(site.directory, `${site.account(name).key}.name`), "utf8"), name);
     assert.ok(!existsSync(join(site.directory, "made")));
   });
@@ -223,12 +223,12 @@ describe("relight backup --all-accounts", () => {
     const flags = ["--all-accounts", "-s", server.url, "--system-user", "sys", "--system-password", "p"];
     const given = [...flags, "--user", "A", "--password", "p", "--account-context", context];
     const { stdout } = await relight(3, "backup", given);
-    assert.match(stdout, /^FAILED +C: 1 stream not backed up \(S\): none of the given users/m);
+    assert.match(stdout, /^FAILED +C: 1 stream not backed up \(S\): none of the specified users/m);
     assert.match(stdout, /2 streams in 2 accounts/);
     const wrong = await relight(3, "backup", given, "--credentials-command", `echo '{"user":"A","password":"p"}' #`);
-    assert.match(wrong.stdout, /^FAILED +C: .*belong to the account A/m);
+    assert.match(wrong.stdout, /^FAILED +C: .*belong to a different account \(A\)/m);
     await relight(0, "backup", flags, "--credentials-command", `printf '{"user":"%s","password":"p"}'`);
     const other = await relight(14, "backup", flags.slice(0, 4), "A", "--system-password", "p");
-    assert.match(other.stderr, /no server answers this user on the system account/);
+    assert.match(other.stderr, /no server responded to system account requests/);
   });
 });

@@ -51,8 +51,8 @@ it("a follower and an agent stay out of the account that a callout moves their u
   await bothShow(/"SHOP"/);
 
   callout.place = briefly("GUESTS");
-  await agent.says("backup-failed", /lands in the account GUESTS, and no longer in SHOP/);
-  await eventually(() => assert.match(said, /lands in the account GUESTS, and no longer in SHOP/));
+  await agent.says("backup-failed", /account changed from SHOP to GUESTS/);
+  await eventually(() => assert.match(said, /account changed from SHOP to GUESTS/));
 
   callout.place = () => ({ account: "SHOP" });
   await addStream("SHOP", "LATER");

@@ -22,7 +22,7 @@ describe("an agent whose cluster is in trouble", () => {
     writeFileSync(on.at("sys.json"), JSON.stringify({ url: servers.join(","), user: "sys", password: "sys" }));
     const settings = [`server: ${servers.join(",")}`, "system context: sys.json", "lose at most: 60s", ...common];
     await using agent = new AgentProcess(on.directory, on.at("relight.yaml"), settings);
-    await agent.says("backup", /2 of them changed/);
+    await agent.says("backup", /\(2 changed,/);
     const checked = await runRelight(on.directory, ["agent", "--config", on.at("relight.yaml"), "--check"]);
     assert.match(checked.stdout, /system context: sees 3 servers/);
     // A recovery on any host needs to know that after the death of n3.
@@ -34,12 +34,12 @@ describe("an agent whose cluster is in trouble", () => {
     });
     const seen = agent.lines.length;
     await on.cluster.node("n3").terminate("SIGTERM");
-    await agent.says("paused", /backups wait a while for the cluster: .*ONE has no leader/);
+    await agent.says("paused", /delayed because the cluster is unhealthy: .*ONE has no leader/);
     assert.ok(!agent.lines.slice(seen).some(({ type }) => type === "backup-failed"), "it did not wait");
     await agent.says("backup-failed", /\/ONE: /);
-    await agent.says("alarm", /n3 does not answer/);
+    await agent.says("alarm", /n3 is unreachable/);
     await on.cluster.node("n3").launch();
-    await agent.says("paused", /the cluster is well again/);
-    await agent.says("alarm-ended", /n3 does not answer/);
+    await agent.says("paused", /the cluster is healthy again/);
+    await agent.says("alarm-ended", /n3 is unreachable/);
   });
 });

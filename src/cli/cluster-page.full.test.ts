@@ -34,7 +34,7 @@ describe("a recovery on the page", () => {
     await on.elected("ORDERS");
     const { plan, confirm, command } = await eventually(async () => {
       const found = await page.get<ClusterDocument>(`/api/cluster?gone=${victim}`);
-      assert.ok(found.steps.some(({ text }) => text.startsWith("Restore APP/ONE from its backup of")));
+      assert.ok(found.steps.some(({ text }) => text.startsWith("Restore APP/ONE from the backup at")));
       return found;
     });
     assert.deepEqual(confirm, [victim]);

@@ -123,7 +123,7 @@ describe("a cluster in operator mode", () => {
       const flags = site.flags.map((word) => (word === site.url ? n3.url : word));
       const status = await relight(site, 3, "cluster", "status", ...flags);
       const applied = told(await follow(site, status, "apply", `-r ${repositoryOf(site)}`), 0);
-      for (const path of single) assert.ok(applied.includes(`${path} is back as of`), applied);
+      for (const path of single) assert.ok(applied.includes(`Restored ${path} to `), applied);
       assert.doesNotMatch(status + applied, anyKey);
 
       await assertHasOnce(site, "BANK/ORDERS", before[0] ?? []);
@@ -154,7 +154,7 @@ describe("a cluster in operator mode", () => {
     const applied = await relight(site, 3, "cluster", "apply", "--gone", "n3", "--yes", ...flagsOf(site));
     assert.match(
       applied,
-      /Left for a person:\n +- AUDIT\/ALL was lost.*\n.*\n +- AUDIT\/MIRROR mirrors ORIGIN\/ORDERS.*\n.*\n\n/,
+      /Action required:\n +- AUDIT\/ALL was lost.*\n.*\n +- AUDIT\/MIRROR mirrors ORIGIN\/ORDERS.*\n.*\n\n/,
     );
     await publishTo(site, "ORIGIN/ORDERS", 3);
     const origin = await payloadsOf(site, "ORIGIN/ORDERS");
@@ -191,7 +191,7 @@ describe("a cluster in operator mode", () => {
     const before = await payloadsOf(site, "LATE/ORDERS");
     await site.servers[2]?.kill();
 
-    await eventually(async () => assert.match(watched(), /LATE\/ORDERS: it was on n3/));
+    await eventually(async () => assert.match(watched(), /LATE\/ORDERS: stored only on unreachable server n3/));
     await processes.disposeAsync();
     if (process.env.SHOW) console.log(watched());
     assert.doesNotMatch(watched(), anyKey);
@@ -205,13 +205,16 @@ describe("a cluster in operator mode", () => {
     await site.addAccount({ name: "VAULT", key: "none" });
     for (const path of ["SHOP/ORDERS", "VAULT/ORDERS"] as const) await addOnN3(site, path, 20);
     await relight(site, 0, "backup", ...flagsOf(site), "--account-creds", await site.credsFile("VAULT"));
-    assert.match(await relight(site, 3, "cluster", "status", "--once", ...site.flags), /account VAULT.*no key below/s);
-    assert.match(await relight(site, 3, "cluster", "doctor", "--once", ...site.flags), /D22.*VAULT: no key below/s);
+    assert.match(
+      await relight(site, 3, "cluster", "status", "--once", ...site.flags),
+      /account VAULT.*no signing key/s,
+    );
+    assert.match(await relight(site, 3, "cluster", "doctor", "--once", ...site.flags), /D22.*VAULT: no signing key/s);
     await site.servers[2]?.kill();
 
     const apply = ["cluster", "apply", "--gone", "n3", "--yes", ...flagsOf(site)];
     const first = await relight(site, 3, ...apply);
-    assert.match(first, /Left for a person:.*cannot open account VAULT/s);
+    assert.match(first, /Action required:.*failed to connect to account VAULT/s);
     assert.doesNotMatch(first, anyKey);
     assert.equal((await payloadsOf(site, "SHOP/ORDERS")).length, 20);
     await relight(site, 0, ...apply, "--account-creds", await site.credsFile("VAULT"));

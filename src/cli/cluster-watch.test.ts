@@ -30,18 +30,18 @@ describe("relight cluster watch", () => {
     });
     await using bare = WatchProcess.start(on, [...quick, "--auto", "--gone-after", "2s", "--json"], { ledger: ofBare });
     await using plain = WatchProcess.start(on, [...quick, "--gone-after", "2s", ...backups], { ledger: ofPlain });
-    await plain.says(/watching 4 servers, 2 streams; all is well/);
+    await plain.says(/watching 4 servers, 2 streams \(healthy\)/);
     for (const watch of [auto, bare]) await watch.remembers("ONE");
     await on.cluster.node(victim).terminate("SIGTERM");
     const died = Date.now();
     // Once the first watch has acted, the others have nothing to propose.
     auto.signal("SIGSTOP");
-    await plain.says(/proposed: READY {2}peer-remove n\d: n\d is gone since/);
-    await plain.says(/to do it: relight cluster apply --gone n\d --backups \S+\/all --system-user sys /);
+    await plain.says(/proposed: READY {2}peer-remove n\d: n\d has been offline since/);
+    await plain.says(/to apply: relight cluster apply --gone n\d --backups \S+\/all --system-user sys /);
     const blocked = await bare.line("proposal", ({ plan }) => plan?.outlook === "blocked");
     const reasons = blocked.unasked?.reasons ?? [];
     assert.ok(
-      reasons.some(({ code, text }) => code === "person" && /APP\/ONE: no proven backup/.test(text)),
+      reasons.some(({ code, text }) => code === "person" && /APP\/ONE: no verified backup/.test(text)),
       JSON.stringify(reasons),
     );
 
@@ -54,7 +54,7 @@ describe("relight cluster watch", () => {
       JSON.stringify(acted.recovery?.left),
     );
     await auto.line("change", ({ name, light }) => name === "meta" && light === "green");
-    await plain.says(/there is nothing left to do/);
+    await plain.says(/no further action is needed/);
 
     await on.reconnect();
     const after = await on.contents("ORDERS", "ONE");
@@ -62,7 +62,10 @@ describe("relight cluster watch", () => {
       const rolledBackToAckFloor = stream.name === "ONE";
       assertSameStream(stream, after[index] ?? assert.fail(), { rolledBackToAckFloor });
     }
-    assert.match(readFileSync(on.at("auto.audit.jsonl"), "utf8"), /automatic, by relight cluster watch --auto/);
+    assert.match(
+      readFileSync(on.at("auto.audit.jsonl"), "utf8"),
+      /started automatically by relight cluster watch --auto/,
+    );
     for (const ended of [await auto.stop(), await bare.stop(), await plain.stop()])
       assert.equal(ended.code, 0, ended.stderr);
     for (const watch of [auto, bare]) {
@@ -78,7 +81,7 @@ describe("relight cluster watch", () => {
     const server = on.cluster.servers.find(({ running }) => running)?.url ?? "";
     const refused = await runRelight(on.directory, ["--server", server, "cluster", "watch", "--auto", "--json"]);
     assert.equal(refused.code, 2, refused.stderr);
-    assert.match(refused.stderr, /--auto needs a credential of the system account/);
+    assert.match(refused.stderr, /--auto requires system account credentials/);
     schemas.check("cluster-watch", JSON.parse(refused.stdout));
   });
 });
