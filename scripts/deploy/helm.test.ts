@@ -328,9 +328,10 @@ describe("the Helm chart", { skip }, () => {
   it("selects the alerts that forward alarms, and links their runbooks", () => {
     const rulesWith = (values: object): string =>
       textOf("PrometheusRule", { prometheusRule: { enabled: true, ...values } });
-    const generic = rulesWith({ alarms: "generic", runbookUrl: "https://wiki.example/relight/" });
+    const generic = rulesWith({ runbookUrl: "https://wiki.example/relight/" });
     assert.match(generic, /"alert":"RelightAlarm".*"runbook_url":"https:\/\/wiki.example\/relight\/alarms.md"/);
     assert.doesNotMatch(generic, /RelightDataLoss/);
+    assert.match(rulesWith({ alarms: "named" }), /RelightDataLoss/);
     const none = rulesWith({ alarms: "none" });
     assert.match(none, /RelightNoAgent/);
     assert.doesNotMatch(none, /relight_alarm/);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { parse } from "yaml";
@@ -9,6 +10,7 @@ import { RepositoryView } from "../../src/agent/repository-view.ts";
 import { warningKinds } from "../../src/agent/severity.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { MemoryStore } from "../../test/support/memory-store.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { root } from "../project-root.ts";
 
 /** Labels that Prometheus gives to everything. It renames those of the agent that have the same name. */
@@ -98,6 +100,41 @@ describe("what is shipped for Prometheus and Grafana", () => {
     });
     assert.equal(status, 0, stdout + stderr);
   });
+
+  it("without the named alerts, RelightAlarm is a warning only if all losses are tails", { skip: noPromtool }, () =>
+    inTemporaryDirectory(async (directory) => {
+      const rules = readFileSync(join(root, "deploy/prometheus/relight.rules.yaml"), "utf8");
+      const { groups } = parse(rules) as { groups: { name: string }[] };
+      const generic = { groups: groups.filter(({ name }) => name === "relight-alarms") };
+      const expectAlert = (codes: readonly string[], severity: string): object => ({
+        interval: "1m",
+        input_series: [
+          { series: 'relight_alarms{job="nats", kind="history"}', values: "1x5" },
+          ...codes.map((code) => ({
+            series: `relight_alarm_info{job="nats", kind="history", code="${code}"}`,
+            values: "1x5",
+          })),
+        ],
+        promql_expr_test: [
+          {
+            expr: 'count by (severity) (ALERTS{alertstate="firing"})',
+            eval_time: "5m",
+            exp_samples: [{ labels: `{severity="${severity}"}`, value: 1 }],
+          },
+        ],
+      });
+      const tests = [
+        expectAlert(["tail"], "warning"),
+        expectAlert(["tail", "messages-lost"], "critical"),
+        // Agents of earlier releases do not export relight_alarm_info.
+        expectAlert([], "critical"),
+      ];
+      await writeFile(join(directory, "rules.yaml"), JSON.stringify(generic));
+      await writeFile(join(directory, "tests.yaml"), JSON.stringify({ rule_files: ["rules.yaml"], tests }));
+      const run = spawnSync("promtool", ["test", "rules", "tests.yaml"], { cwd: directory, encoding: "utf8" });
+      assert.equal(run.status, 0, run.stdout + run.stderr);
+    }),
+  );
 
   it("a repository that was never verified has no time of it", async () => {
     const text = await registry.metrics();

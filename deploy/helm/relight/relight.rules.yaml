@@ -119,11 +119,13 @@ groups:
           runbook: docs/maintenance.md
 
   # RelightAlarm covers every kind of alarm for which no named alert is pending or firing.
+  # A tail restore is a warning, unless there is also data loss.
   - name: relight-alarms
     rules:
       - alert: RelightAlarm
         expr: |
           max by (job, kind) (relight_alarms{kind!~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
+            unless on (job, kind) (relight_alarm_info{code="tail"} unless on (job, kind) relight_alarm_info{code!="tail"})
             unless on (job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
         for: 2m
         labels: { severity: critical }
@@ -133,7 +135,10 @@ groups:
           runbook: docs/alarms.md
       - alert: RelightAlarm
         expr: |
-          max by (job, kind) (relight_alarms{kind=~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
+          max by (job, kind) (
+            relight_alarms{kind=~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"}
+              or (relight_alarm_info{code="tail"} unless on (job, kind) relight_alarm_info{code!="tail"})
+          )
             unless on (job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
         for: 2m
         labels: { severity: warning }

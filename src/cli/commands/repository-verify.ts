@@ -54,7 +54,7 @@ export function registerRepositoryVerify(parent: Command): void {
       "after",
       `${examples(
         "verify -r /backups/nats --read-data",
-        "verify -r /backups/nats --subset 5%",
+        "verify -r /backups/nats --read-data-subset 5%",
         "verify -r /backups/nats --against-live --context prod",
       )}\nExit codes: 0 no errors, 3 a stream or shard was not backed up or could not be compared, 10 repository not found,\n12 wrong password, 13 damaged or missing data, 14 server unreachable or objects archived or inaccessible,\n16 a stream has diverged from its backup.\n`,
     );

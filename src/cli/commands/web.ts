@@ -130,7 +130,7 @@ function registerUser(parent: Command): void {
     .argument("<name>")
     .summary("create a web UI user")
     .description(
-      "Prompts for a password and prints a users file entry with the username and password hash. Pass the users file to `relight web --sign-in`, or set `web.users_file` in the configuration file.",
+      "Prompts for a password and prints a users file entry with the username and password hash. Pass the users file to `relight web --users-file`, or set `web.users_file` in the configuration file.",
     )
     .addOption(jsonOption())
     .addHelpText("after", examples("web user alice >> users"));

@@ -14,14 +14,14 @@ export const commandHabits: readonly (readonly [typed: string, meant: string, wh
   ["backup", "stream backup"],
   ["restore stream|account", "stream|account restore"],
   ["restore NAME PATH", "stream restore PATH"],
-  ["restore|ls|cat|export STREAM", "restore|ls|cat|export latest STREAM", "no snapshot is named"],
+  ["restore|ls|cat|export STREAM", "restore|ls|cat|export latest STREAM", "no snapshot specified"],
   ["restore", "stream restore"],
   ["stream backup PATH NAME", "stream backup NAME PATH"],
   // The syntax of older versions of the CLI.
   [
     "stream restore NAME DIR",
     "stream restore DIR",
-    "a restore takes only the directory, which contains the stream's name; --as NAME restores under another",
+    "stream restore takes only the backup directory; to restore under a different name, use --as NAME",
   ],
   ["stream restore PATH NAME", "stream restore PATH --as NAME"],
   ["stream|account snapshot", "stream|account backup"],

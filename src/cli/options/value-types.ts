@@ -121,7 +121,7 @@ function parsePercent(text: string): number {
 
 function parseNodes(text: string): number {
   if (/^[3-6]$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Choose 3 or 5, or 4 or 6 to include a spare.");
+  throw new InvalidArgumentError("Expected 3 or 5, or 4 or 6 to include a spare server.");
 }
 
 /** A bare --lost would take the next flag, such as --dry-run, for its value. */

@@ -17,20 +17,22 @@ export interface StoreTrial {
 }
 
 const wrong = (what: string): RelightError =>
-  new RelightError("STORE_FAILED", what, { hint: "Do not trust this store with backups. Please report this." });
+  new RelightError("STORE_FAILED", what, {
+    hint: "Do not use this storage backend for backups. Please report this result.",
+  });
 
 function expectSame(what: string, found: unknown, wanted: unknown): void {
   const [is, should] = [found, wanted].map((value) => JSON.stringify(value));
-  if (is !== should) throw wrong(`${what} is ${is}, and should be ${should}`);
+  if (is !== should) throw wrong(`${what}: expected ${should} but found ${is}`);
 }
 
 function expectBytes(what: string, found: Uint8Array, wanted: Uint8Array): void {
   if (Buffer.from(found).equals(wanted)) return;
-  throw wrong(`${what} has other content than was written (${found.length} bytes for ${wanted.length})`);
+  throw wrong(`${what}: content mismatch (read ${found.length} bytes, wrote ${wanted.length})`);
 }
 
 async function expectError(what: string, work: Promise<unknown>, code: ErrorCode): Promise<void> {
-  if (await work.then(() => true, ignoring(code))) throw wrong(`${what} has succeeded`);
+  if (await work.then(() => true, ignoring(code))) throw wrong(`${what} succeeded, but should have failed`);
 }
 
 const namesIn = async (store: Store, prefix: string, after = ""): Promise<readonly string[]> =>
@@ -56,14 +58,14 @@ async function deleteOrKeep(store: Store, name: string, bytes: Uint8Array): Prom
 }
 
 export const largeTrial: StoreTrial = {
-  name: "gives back an object of 17 MiB",
+  name: "reads back a 17 MiB object",
   run: (store) => writeAndRead(store, 17 * 1024 * 1024),
 };
 
 /** The conformance suite. The tests run it against every kind of store, and `relight check --thorough` against a user's. */
 export const storeTrials: readonly StoreTrial[] = [
   {
-    name: "gives back what was put, at once",
+    name: "reads an object immediately after writing it",
     async run(store) {
       for (const size of [0, 1, 100_000]) await writeAndRead(store, size);
       await expectError("a read of a missing object", store.get("packs/none"), "OBJECT_MISSING");
@@ -71,7 +73,7 @@ export const storeTrials: readonly StoreTrial[] = [
   },
   largeTrial,
   {
-    name: "gives a part of an object, also past its end",
+    name: "supports range reads, including ranges past the end",
     async run(store) {
       const bytes = randomBytes(1000);
       await store.put("packs/1", bytes);
@@ -82,21 +84,21 @@ export const storeTrials: readonly StoreTrial[] = [
         [1000, 10],
       ] as const) {
         const part = await store.get("packs/1", { offset, length });
-        expectBytes(`the part from byte ${offset}`, part, bytes.subarray(offset, offset + length));
+        expectBytes(`the range starting at byte ${offset}`, part, bytes.subarray(offset, offset + length));
       }
       await expectError("a read of a missing object", store.get("packs/2", { offset: 0, length: 1 }), "OBJECT_MISSING");
     },
   },
   {
-    name: "keeps an object that exists",
+    name: "does not overwrite existing objects",
     async run(store) {
       await store.put("config", Buffer.from("first"));
-      await expectError("a second write of a name", store.put("config", Buffer.from("second")), "OBJECT_EXISTS");
+      await expectError("overwriting an object", store.put("config", Buffer.from("second")), "OBJECT_EXISTS");
       expectBytes("an object that was written twice", await store.get("config"), Buffer.from("first"));
     },
   },
   {
-    name: "lets one of several writers have a name",
+    name: "accepts only one of several concurrent writes",
     async run(store) {
       const contents = ["a", "b", "c", "d"].map((letter) => Buffer.from(letter.repeat(9)));
       const ended = await Promise.allSettled(contents.map((content) => store.put("keys/same", content)));
@@ -106,14 +108,14 @@ export const storeTrials: readonly StoreTrial[] = [
       const won = contents.filter((_, at) => ended[at]?.status === "fulfilled");
       const there = await store.get("keys/same");
       if (!won.some((content) => content.equals(there)))
-        throw wrong("the object is not that of a writer who succeeded");
+        throw wrong("the object's content does not match any successful write");
       return won.length > 1 ? "no conditional writes" : undefined;
     },
   },
   {
-    name: "lists names in order, with sizes and times",
+    name: "lists objects in order, with sizes and timestamps",
     async run(store) {
-      expectSame("the listing of an empty place", await namesIn(store, ""), []);
+      expectSame("the listing of an empty location", await namesIn(store, ""), []);
       const before = await store.now();
       const names = ["snapshots/1", "snapshots/2", "snapshots/prune-1"];
       for (const name of [...names.toReversed(), "packs/1"]) await store.put(name, Buffer.from(name));
@@ -132,12 +134,12 @@ export const storeTrials: readonly StoreTrial[] = [
       const after = await store.now();
       // Some stores know whole seconds only.
       if (listed.some(({ modified }) => +modified < +before - 1_000 || +modified > +after + 1_000)) {
-        throw wrong("the times of new objects do not agree with the store's clock");
+        throw wrong("the timestamps of new objects do not match the storage's clock");
       }
     },
   },
   {
-    name: "lists a new object for other clients at once",
+    name: "lists new objects to other clients immediately",
     async run(store, other) {
       const names = ["claims/1", "claims/2", "claims/3"];
       for (const [at, name] of names.entries()) {
@@ -147,7 +149,7 @@ export const storeTrials: readonly StoreTrial[] = [
     },
   },
   {
-    name: "lists the ends of a folder, and finds single names",
+    name: "lists the first and last objects, and looks up objects by name",
     async run(store) {
       if (!store.listEnds || !store.lookUp) return;
       const dated = Array.from({ length: 7 }, (_, day) => `snapshots/2026010${day + 1}T000000.000Z-00`);
@@ -166,7 +168,7 @@ export const storeTrials: readonly StoreTrial[] = [
     },
   },
   {
-    name: "deletes an object, or says that it does not",
+    name: "deletes an object, or reports that deletion was denied",
     async run(store, other) {
       const bytes = Buffer.from("1");
       await store.put("packs/one", bytes);
@@ -175,12 +177,12 @@ export const storeTrials: readonly StoreTrial[] = [
       expectSame("another client's listing after a deletion", await namesIn(other, "packs/"), []);
       await store.delete("packs/one");
       await store.put("packs/one", bytes);
-      expectSame("the listing of a name that came back", await namesIn(other, "packs/"), ["packs/one"]);
+      expectSame("the listing of a recreated object", await namesIn(other, "packs/"), ["packs/one"]);
       return undefined;
     },
   },
   {
-    name: "deletes a brief object, or says that it does not",
+    name: "deletes a short-lived object, or reports that deletion was denied",
     async run(store) {
       await putBrief(store, "leases/1", Buffer.from("1"));
       return await deleteOrKeep(store, "leases/1", Buffer.from("1"));
