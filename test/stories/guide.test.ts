@@ -87,15 +87,18 @@ describe("the guide", { concurrency: true }, () => {
     const again = { XDG_CONFIG_HOME: story.path(".config"), NATS_URL: server.url };
     const checked = await pasteIntoShell(story.directory, "relight setup --yes 2>&1", again);
     assert.equal(checked.code, 0, checked.stdout);
-    assert.match(await follow("protect", "See that you are safe"), /Everything came back.*safe/s);
+    assert.match(await follow("protect", "Check the backups"), /Drill passed.*2 streams are protected/s);
 
     await purgeStream(nc, "ORDERS");
     await publishOne(nc, { subject: (await session.api.streamInfo("ORDERS")).config.subjects?.[0] ?? "" });
-    assert.match(await follow("purge", "Read the plan"), /64 messages come back.*1 newer message stays/s);
-    await follow("purge", "Undo it");
+    assert.match(
+      await follow("purge", "Review the plan"),
+      /64 messages will be restored.*1 newer message will be kept/s,
+    );
+    await follow("purge", "Run the undo");
     const orders = await readStream(nc, "ORDERS");
     assert.equal(orders.messages.length, 65);
-    await follow("purge", "Look first");
+    await follow("purge", "Inspect a backup");
     assert.equal((await readStream(nc, "ORDERS_CHECK")).messages.length, 64);
 
     await server.kill();
@@ -108,13 +111,13 @@ describe("the guide", { concurrency: true }, () => {
     await damagePacks(story.path("backups/nats/packs"));
     assert.match(await follow("damaged-backup", "Find the damage", 13), /AUDIT/);
     await session.api.deleteStream("AUDIT");
-    await follow("damaged-backup", "If nothing else has them", 3);
+    await follow("damaged-backup", "If no intact copy exists", 3);
     const { length: salvaged } = (await readStream(nc, "AUDIT")).messages;
     assert.ok(salvaged > 0 && salvaged < audit.messages.length, `${salvaged} messages`);
     await session.api.deleteStream("AUDIT");
-    await follow("damaged-backup", "If you have a copy");
+    await follow("damaged-backup", "If you have an off-site copy");
     assertSameStream(audit, await readStream(nc, "AUDIT"));
-    assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
+    assert.match(await follow("damaged-backup", "If the server still has the messages"), /Drill passed/);
   });
 
   it("protects a server with a repository on S3, whose keys the service gets", async () => {
@@ -126,7 +129,7 @@ describe("the guide", { concurrency: true }, () => {
     const variables = { KEY_ID, KEY, AWS_ENDPOINT_URL: s3.endpoint };
     const follow = await readerAt(story.directory, story.server.url, hooks.url, withPasswords, variables);
     const said = await follow("protect", "On S3");
-    assert.match(said, /it gets .*AWS_SECRET_ACCESS_KEY.*passes its checks with its own variables/s);
+    assert.match(said, /copied .*AWS_SECRET_ACCESS_KEY.*all checks passed in the service's environment/s);
     assert.ok(!said.includes(KEY) && [...s3.objects.keys()].some((key) => key.includes("snapshots/")));
   });
 
@@ -174,19 +177,19 @@ describe("the guide", { concurrency: true }, () => {
 
     await follow("protect", "In a cluster");
     await using agent = await startAgent();
-    await follow("protect", "See that you are safe");
+    await follow("protect", "Check the backups");
 
     await purgeStream(await site.connect("SHOP"), "ORDERS");
-    assert.match(await follow("purge", "Undo it"), /do not restart servers/);
+    assert.match(await follow("purge", "Run the undo"), /do not restart servers/);
     await isWhole();
 
     await run("relight backup && relight cluster status");
     const n2 = site.servers[1] ?? assert.fail("no n2");
     await n2.kill();
-    const status = await follow("lost-server", "See what is lost", 3);
+    const status = await follow("lost-server", "Assess the damage", 3);
     assert.match(
       status,
-      /AUDIT is only on n2.*under the same name.*\n +relight cluster apply --if-exists merge --yes\n/s,
+      /AUDIT is stored only\s+on n2.*under the same name.*\n +relight cluster apply --if-exists merge --yes\n/s,
     );
     await rename(n2.storeDirectory, `${n2.storeDirectory}.aside`);
     // Within a minute of the undo, 2.15 can crash once while it replays that restore. A service manager starts it again.
@@ -199,7 +202,7 @@ describe("the guide", { concurrency: true }, () => {
     }, 500);
     assert.match(
       await follow("lost-server", "Recover"),
-      /works again.*Back:\n {2}SHOP\/AUDIT: 11 messages.*Only in a backup: nothing.*In no backup:\n {2}SHOP\/AUDIT: anything/s,
+      /cluster is operational.*Restored:\n {2}SHOP\/AUDIT: 11 messages.*Not restored \(still in a backup\): none.*Unrecoverable:\n {2}SHOP\/AUDIT: any messages/s,
     );
     await isWhole();
 
@@ -216,14 +219,14 @@ describe("the guide", { concurrency: true }, () => {
     await agent.stop();
     await site.wipeHub();
     const restored = await paste(reader, 0, ...stepsOf("4.", "5.", "6."));
-    assert.match(restored.slice(restored.indexOf("Restored ")), /Nothing remains to do/);
+    assert.match(restored.slice(restored.indexOf("Restored ")), /No further action is required/);
     await using _restarted = await startAgent();
     await isWhole();
 
     await damagePacks(join(home, "backups/nats/packs"));
     await follow("damaged-backup", "Find the damage", 13);
-    assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
-    await follow("damaged-backup", "End the alarm");
+    assert.match(await follow("damaged-backup", "If the server still has the messages"), /Drill passed/);
+    await follow("damaged-backup", "Resolve the alarm");
     await isWhole();
   });
 });
