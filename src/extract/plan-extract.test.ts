@@ -246,9 +246,9 @@ describe("the plan of an extraction", () => {
       source: { created: undefined },
     }).notes.join("; ");
     assert.match(notes, /no stream creation time/);
-    assert.match(notes, /4 messages have a time to live/);
+    assert.match(notes, /4 messages with a TTL/);
     assert.match(notes, /up to 3 acknowledged messages will be removed/);
-    assert.match(notes, /copies from other streams/);
+    assert.match(notes, /resume copying from its origin streams/);
     assert.match(notes, /Start the server after 2026-11-24T00:01:30/);
   });
 });

@@ -38,7 +38,8 @@ describe("the base of a moment", { concurrency: true }, () => {
           const moment = await momentOf(repository, "KV_B", at);
           assert.deepEqual(valuesIn(moment), { k: value });
           const how = aheadMs > 0 ? "behind" : "ahead of";
-          if (value !== "three") assert.match(moment.warnings[0] ?? "", new RegExp(`clock was .* ${how} the store's`));
+          if (value !== "three")
+            assert.match(moment.warnings[0] ?? "", new RegExp(`clock was .* ${how} the storage clock`));
         }
       });
     }

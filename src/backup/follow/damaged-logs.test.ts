@@ -45,14 +45,14 @@ describe("a log that lacks something", () => {
       await momentOf(repository, "S").then(
         ({ messages, warnings }) => {
           assert.deepEqual(messages, whole.messages.slice(0, messages.length));
-          assert.match(warnings.join(), /the log lacks what came after/);
+          assert.match(warnings.join(), /continuous backup .*, but its data after .* is missing/);
         },
         (error) => assert.equal(error.code, "REPOSITORY_DAMAGED"),
       );
     }
     await rm(paths[0] as string);
     const [damage] = (await verifyRepository(await story.open())).damages;
-    assert.match(damage?.text ?? "", /\$G\/S: it was followed until .* but the log lacks/);
+    assert.match(damage?.text ?? "", /\$G\/S: continuous backup ran until .* but its data after .* is missing/);
     await story.backUp();
     assert.deepEqual(await momentOf(await story.open(), "S"), whole);
   });
@@ -73,7 +73,7 @@ describe("a log that lacks something", () => {
       await story.store.delete(name);
       assert.match(
         await found(),
-        /^\$G\/S: it was followed up to sequence 20, but the log lacks what came after 1?\d$/,
+        /^\$G\/S: continuous backup reached sequence 20, but its data after sequence 1?\d is missing$/,
       );
     }
     await story.backUp();

@@ -236,8 +236,11 @@ describe("retention of one stream's changes in the log", () => {
     await forgetBackups(open(store), { streams: ["KV_SECRETS"], last: 2, momentsMs: 0 });
     const { ORDERS, KV_SECRETS } = await statesAtFirstBackup();
     assert.equal(ORDERS?.entry.record.followed?.scope, undefined);
-    assert.match(KV_SECRETS?.warnings.join() ?? "", /expired from the log/);
-    assert.match((await momentOf(open(store), "KV_SECRETS", times[1])).warnings.join(), /expired from the log/);
+    assert.match(KV_SECRETS?.warnings.join() ?? "", /backup data after .* has expired/);
+    assert.match(
+      (await momentOf(open(store), "KV_SECRETS", times[1])).warnings.join(),
+      /backup data after .* has expired/,
+    );
   });
 
   it("RT-67: a backup that has expired from a `heldBy` snapshot counts as deleted, not as damaged", async () => {

@@ -120,7 +120,7 @@ describe("a follower whose snapshot of a new stream does not get on", () => {
     const status = () => runRelight(story.server.directory, ["status", "-r", story.store.address]);
     await eventually(async () => {
       const { code, stdout } = await status();
-      assert.match(stdout, /stored nothing of \$G\/NEW since .*Cause: over quota/);
+      assert.match(stdout, /backup of \$G\/NEW has been stalled since .*Cause: over quota/);
       assert.equal(code, 1);
     }, 1_000);
     isFull = false;

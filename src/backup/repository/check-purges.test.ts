@@ -127,7 +127,7 @@ describe("the purge of a queue, with its audit event", () => {
     await recordAuditEvents(story.repository, [{ ...(await purge(story, "JOBS.3")), subjects: ["JOBS.3"] }]);
     assert.deepEqual(await lossCodes(story), ["messages-lost"]);
     const output = (await undo(story)).replace(/\s+/g, " ");
-    assert.match(output, /2 messages removed from "JOBS.3"\. The backups lack up to 2 of them/);
+    assert.match(output, /2 messages removed from "JOBS.3"\. Purged messages not in any backup: up to 2/);
     assert.match(output, /Unrecoverable: JOBS: up to 2 messages/);
     assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 12 + 2);
     assert.deepEqual((await story.backUp()).losses, []);
@@ -144,7 +144,7 @@ describe("the purge of a queue, with its audit event", () => {
     );
     await recordAuditEvents(story.repository, [await purge(story, "JOBS.3")]);
     await story.backUp();
-    assert.match((await relight(story, "undo")).stdout.replace(/\s+/g, " "), /reruns up to 12 jobs/);
+    assert.match((await relight(story, "undo")).stdout.replace(/\s+/g, " "), /redeliver up to 12 jobs/);
     await relight(story, "restore", "latest", "JOBS", "--subject", "JOBS.3", "--if-exists", "merge", "--yes");
     assert.deepEqual(await finishJobs(story), [4, 11]);
   });

@@ -129,7 +129,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       const original = await readStream(story.nc, "READ");
       const { manifest, notes } = await backUp("READ");
       assert.ok(
-        notes.some((note) => /"at-work" had 5 unacknowledged messages.* delivers again from sequence 21$/.test(note)),
+        notes.some((note) => /"at-work" had 5 unacknowledged messages.* redelivered from sequence 21$/.test(note)),
       );
       assert.deepEqual(manifest.consumers.map(({ name, archived }) => [name, archived]).sort(), [
         ["at-rest", "exact"],
@@ -198,7 +198,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       for (const sequence of [1, 2_998, 2_999, 3_000, 3_010]) await deleteMessage(story.nc, "MOVING", sequence, false);
       proxy.resume();
       const { manifest } = await running;
-      assert.deepEqual(manifest.moved.slice(0, 1), ["50 messages arrived"]);
+      assert.deepEqual(manifest.moved.slice(0, 1), ["50 messages published"]);
       const now = await readStream(story.nc, "MOVING");
       const kept = await restoreTo215("MOVING");
       const stayed = now.messages.sequences().filter((sequence) => sequence <= 3_000);

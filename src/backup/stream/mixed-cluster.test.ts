@@ -81,7 +81,10 @@ describe("a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => 
         if (leader === "n1" && failed?.status === "restored")
           return await session.api.deleteStream(name).then(() => {});
         assert.ok(failed?.status === "failed", JSON.stringify(failed));
-        assert.match(failed.error.hint, /again with --server and one of the old(er servers|est)/);
+        assert.match(
+          failed.error.hint,
+          /with --server set to (one of the older servers|a server with the oldest version)/,
+        );
         assert.equal(failed.error.context.left, undefined);
         assert.deepEqual(await session.api.streamNames(), []);
       }

@@ -54,7 +54,7 @@ describe("a backup of a newer server", () => {
     });
     const restored = await restore(readable, "fail");
     assert.equal(restored?.status, "restored", JSON.stringify(restored));
-    assert.match(restored.plan.changes.join(), /^next is left out.*republish\.next is left out/);
+    assert.match(restored.plan.changes.join(), /^next: removed.*republish\.next: removed/);
     // A server reads the stored settings strictly when it starts.
     await story.server.kill();
     await story.server.launch();

@@ -60,7 +60,7 @@ it("says that it does not support a post-quantum user, and goes on with the othe
   const creds = join(site.directory, "new.creds");
   await writeFile(creds, site.account("NEW").creds.replace(/^SU.*/m, seed("U")));
   const relight = await commandsIn(site);
-  const unsupported = /holds a post-quantum key \(ML-DSA\), which Relight does not support/;
+  const unsupported = /contains a post-quantum key \(ML-DSA\), which Relight does not support/;
   assert.match((await relight(2, "backup", "-s", site.url, "--creds", creds)).stderr, unsupported);
   const command = [...site.flags, "--credentials-command", `cat ${creds} #`];
   const ofOld = ["-s", site.url, "--creds", await site.credsFile("OLD")];

@@ -91,7 +91,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
       await backUp("ALL");
       const results = await site.restore(["ORIGIN", "ALL"], options);
       const warnings = results.find(({ stream }) => stream === "ORIGIN")?.plan?.warnings.join("\n") ?? "";
-      assert.match(warnings, /"ALL".* will hold some twice/);
+      assert.match(warnings, /"ALL".* store some messages twice/);
       assert.doesNotMatch(warnings, /in one run|combined merge/);
       await site.publish("ORIGIN.a", ["later"]);
       await site.holds("ALL", [...added, ...added, "later"]);

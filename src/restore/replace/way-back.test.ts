@@ -90,7 +90,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       const first = [...messages(9), { subject: "S", payload: "atomic", headers: batch }];
       const { result, left } = await replace(session, { storage: "memory", allow_atomic: true }, [first, messages(5)]);
       assert.deepEqual([result.status, result.plan?.route, left], ["restored", "by-message", 10]);
-      assert.match(String(result.plan?.warnings), /if the account had room for one more stream/);
+      assert.match(String(result.plan?.warnings), /account limits that allow one additional file stream/);
     });
 
     it("publishes into memory where the server has no room for a temporary stream", async () => {
@@ -119,7 +119,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       await using session = await open("DENIED");
       for (const storage of ["memory", "file"] as const) {
         const { result, left } = await replace(session, { storage: "memory" }, [messages(3), messages(2)], { storage });
-        assert.match(errorOf(result), /may not publish to "\$JS.API.STREAM.UPDATE.S"/);
+        assert.match(errorOf(result), /the user cannot publish to "\$JS.API.STREAM.UPDATE.S"/);
         assert.equal(left, 5);
       }
     });

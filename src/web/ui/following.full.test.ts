@@ -23,7 +23,7 @@ describe("the page of followed streams", () => {
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...targets]);
     const web = startRelight(server.directory, ["web", "-r", store.address, "--listen", `${port}`]);
     t.after(() => web.child.kill("SIGKILL"));
-    await agent.says("following", /KV_B is followed/);
+    await agent.says("following", /KV_B is (polled|backed up in real time)/);
     await bucket.put("k", "overwritten");
     const moment = await story.moment();
     await bucket.put("k", "newest");

@@ -101,7 +101,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await stage.expect(16, "backup", "LOST");
       assert.match(
         await stage.expect(0, "restore", "latest", "LOST", "--if-exists", "merge", "--append", "--yes"),
-        /"all" comes back.*consumer "fresh": lost with/s,
+        /"all" (will be|was) recreated.*an append does not restore consumer "fresh"/s,
       );
       await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.LOST.all")).num_pending, 8));
     });
@@ -120,7 +120,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         await stage.publish("WAS_HELD.new", "new", 1);
         assert.match(
           await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes"),
-          /deletes consumer "work" after 60 min/,
+          /consumer "work" and its position will be deleted unless a client uses it within 60 min/,
         );
         const { config } = await eventually(() => jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.WAS_HELD.work"));
         assert.partialDeepStrictEqual(config, own);

@@ -92,7 +92,10 @@ describe("an append to a stream that changes while the plan is shown", () => {
       return true;
     };
     const result = await scene.undo({ append: true, agree });
-    assert.match("error" in result ? result.error.message : "", /no room for.*"SMALL" has reached max_msgs/);
+    assert.match(
+      "error" in result ? result.error.message : "",
+      /filled up after the plan was created.*"SMALL" has reached max_msgs/,
+    );
   });
 
   it("MG-50: stops after the first message if the account maps its subject", async () => {
