@@ -37,8 +37,8 @@ describe("several accounts of one site", { concurrency: true }, () => {
     await cp(at("SHOP.json"), at("AGAIN.json"));
     for (const [more, told] of [
       [[at("EMPTY.json")], /EMPTY.json: account \w+ has no streams/],
-      [[at("AGAIN.json")], /AGAIN.json: another context belongs to account/],
-      [[at("BANK.json"), "--context", at("BANK.json")], /setup takes only one --context/],
+      [[at("AGAIN.json")], /AGAIN.json: another context already uses account/],
+      [[at("BANK.json"), "--context", at("BANK.json")], /--context can only be specified once/],
     ] as const) {
       assert.match((await run(...setup, ...more)).stderr, told);
       assert.equal(existsSync(at("relight/relight.yaml")), false);
@@ -47,7 +47,7 @@ describe("several accounts of one site", { concurrency: true }, () => {
     assert.equal(code, 0, stdout + stderr);
     assert.match(stdout, /2 streams, 10 messages/);
     assert.equal((await run(...setup, at("BANK.json"))).code, 0);
-    assert.match((await run(...setup, at("OTHER.json"))).stderr, /does not name this account/);
+    assert.match((await run(...setup, at("OTHER.json"))).stderr, /the specified account does not match/);
     const values = valuesText(await readFile(at("relight/relight.yaml"), "utf8"));
     assert.match(values, /context-2\.json=\S+BANK\.json.*- context\.json\s+- context-2\.json/s);
   });
@@ -63,17 +63,17 @@ describe("several accounts of one site", { concurrency: true }, () => {
     await second.says("waiting");
     await eventually(async () => {
       const { code, stdout } = await run("agent", "--check", "--agent-config", at("bank.yaml"));
-      assert.match(stdout, /NOTE +streams: the agent that last ran for this site does not back up\s+\w+\/ENTRIES/);
+      assert.match(stdout, /NOTE +streams: the previous agent for this site did not back up\s+\w+\/ENTRIES/);
       assert.equal(code, 0);
     }, 1_000);
 
-    await second.says("warning", /no agent backs up \w+\/ENTRIES/);
+    await second.says("warning", /no agent is backing up \w+\/ENTRIES/);
     await eventually(async () => {
       const { code, stdout } = await run("status", "--agent-config", at("bank.yaml"));
-      assert.match(stdout, /no agent backs up/);
+      assert.match(stdout, /no agent is backing up/);
       assert.equal(code, 1);
     }, 5_000);
-    await first.says("alarm", /^no agent backs up \w+\/ENTRIES: /);
+    await first.says("alarm", /^no agent is backing up \w+\/ENTRIES: /);
     assert.deepEqual(
       same.lines.filter(({ type }) => type === "warning"),
       [],
@@ -82,7 +82,7 @@ describe("several accounts of one site", { concurrency: true }, () => {
     await Promise.all([same.stop(), second.stop()]);
     first.configure(fileFor("SHOP", "BANK"));
     first.signal("SIGHUP");
-    await first.says("alarm-ended", /no agent backs up/);
+    await first.says("alarm-ended", /no agent is backing up/);
   });
 
   it("raise an alarm if only one shard has the second account", widens, async () => {
@@ -94,7 +94,7 @@ describe("several accounts of one site", { concurrency: true }, () => {
     await using first = new AgentProcess(home, at("0.yaml"), [...fileFor("SHOP"), "shard: 0/2"]);
     await first.says("working", /for all shards/);
     await using second = new AgentProcess(home, at("1.yaml"), [...fileFor("SHOP", "BANK"), "shard: 1/2"]);
-    await second.says("warning", /^no agent backs up/);
-    await first.says("alarm", /^no agent backs up/);
+    await second.says("warning", /^no agent is backing up/);
+    await first.says("alarm", /^no agent is backing up/);
   });
 });

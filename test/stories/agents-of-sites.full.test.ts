@@ -24,8 +24,8 @@ describe("agents of two sites with the same names", () => {
     await using second = start("us", us);
     await second.says("backup");
     assert.deepEqual(await shared.stored("nats-0-2", "latest", "PAYMENTS"), ["payment"]);
-    await second.says("alarm", /two claims to site nats-0/);
+    await second.says("alarm", /two sets of servers identify as site nats-0/);
     await shared.ends(0, undefined, "site keep nats-0");
-    await second.says("alarm-ended", /two claims/);
+    await second.says("alarm-ended", /two sets of servers/);
   });
 });

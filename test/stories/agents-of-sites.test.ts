@@ -48,19 +48,19 @@ describe("agents of two sites in one repository", () => {
     await writeFile(fileOf(shared, "us"), settingsOf(shared, us).join("\n"));
     const before = await status(shared, "us");
     assert.equal(before.code, 1);
-    assert.match(before.stderr, /has backups of eu, and none of server us/);
+    assert.match(before.stderr, /no backups found for server us.* contains backups of eu/);
     const check = (name: string): Promise<RelightRun> =>
       runRelight(shared.directory, ["agent", "--check", "--config", fileOf(shared, name)]);
-    assert.match((await check("us")).stdout, /us would be a new site beside eu/);
+    assert.match((await check("us")).stdout, /us would be added as a new site \(existing: eu\)/);
     await writeFile(fileOf(shared, "wrong"), settingsOf(shared, us, "site: eu").join("\n"));
-    assert.match((await check("wrong")).stdout, /FAILED +site: there are two claims to site eu/);
+    assert.match((await check("wrong")).stdout, /FAILED +site: two sets of servers identify as site eu/);
 
     await using second = new AgentProcess(
       shared.directory,
       fileOf(shared, "us"),
       settingsOf(shared, us, "site: america"),
     );
-    await second.says("warning", /first backup of a new site, america/);
+    await second.says("warning", /First backup of new site america/);
     await second.says("backup");
     assert.deepEqual(streamsIn(await status(shared, "eu")), ["ORDERS"]);
     assert.deepEqual(streamsIn(await status(shared, "us")), ["PAYMENTS"]);
@@ -86,7 +86,7 @@ describe("agents of two sites in one repository", () => {
     await shared.backUp(old);
     await write(fresh.url, ["payment"], "PAYMENTS");
     await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, fresh));
-    const { hint = "" } = await agent.says("alarm", /as site rescue, and not as prod/);
+    const { hint = "" } = await agent.says("alarm", /as site rescue instead of prod/);
     await agent.says("backup");
     assert.equal((await status(shared, "prod")).code, 1);
     assert.equal((await pasteIntoShell(shared.directory, commandsIn(hint)[1] ?? "", {})).code, 0);
@@ -112,12 +112,14 @@ describe("agents of two sites in one repository", () => {
     await east.restart();
     await using old = start("east", east);
     await old.says("backup");
-    const alarms = await Promise.all([current, old].map((agent) => agent.says("alarm", /two claims to site prod/)));
+    const alarms = await Promise.all(
+      [current, old].map((agent) => agent.says("alarm", /two sets of servers identify as site prod/)),
+    );
     assert.equal(alarms[0]?.text, alarms[1]?.text);
-    assert.equal((await shared.ends(1, undefined, "status")).match(/two claims/g)?.length, 1);
+    assert.equal((await shared.ends(1, undefined, "status")).match(/two (sets of servers|deployments)/g)?.length, 1);
     await shared.ends(0, undefined, "site keep prod");
-    await current.says("alarm-ended", /two claims/);
-    await old.says("alarm", /file says "site: prod", but server east at .* is site east/);
+    await current.says("alarm-ended", /two sets of servers/);
+    await old.says("alarm", /configured with "site: prod", but server east at .* belongs to site east/);
     assert.deepEqual(await shared.stored("prod"), ["order", "later order"]);
   });
 
@@ -173,7 +175,7 @@ describe("agents of two sites in one repository", () => {
       await shared.backUp(staging, "--site staging");
       await staging[Symbol.asyncDispose]();
       await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
-      await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
+      await agent.says("warning", /belongs to site staging, not prod; restarting the agent/);
       assert.deepEqual(await shared.stored("prod"), numbered("real", 20));
     },
   );
@@ -233,9 +235,9 @@ describe("agents of two sites in one repository", () => {
       await eventually(() => assert.match(printed, /Snapshot /));
       await staging[Symbol.asyncDispose]();
       await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
-      await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
+      await agent.says("warning", /belongs to site staging, not prod; restarting the agent/);
       await agent.says("alarm", /server staging at .* as site staging/);
-      await eventually(() => assert.match(printed, /is site staging, and not prod, so following begins anew/));
+      await eventually(() => assert.match(printed, /belongs to site staging, not prod; restarting continuous backup/));
       await eventually(async () => assert.deepEqual(await shared.stored("staging"), ["TEST"]), 500);
     } finally {
       follower.child.kill("SIGKILL");

@@ -29,12 +29,12 @@ describe("an append that other streams store too", () => {
     await stage.expect(0, "backup", "S");
     await purgeStream(stage.nc, "S");
     const refusal = async (): Promise<string> => (await stage.run("undo", "S", "--append", "--yes")).said;
-    assert.match(await refusal(), /too large for "M"/);
+    assert.match(await refusal(), /too large for downstream stream "M"/);
     const { config } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M");
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, discard: "new", max_msgs: 71 });
-    assert.match(await refusal(), /"M" gets them too, has no room for them all/);
+    assert.match(await refusal(), /"M" would exceed its limits/);
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
-    assert.match(await refusal(), /"M" gets the messages too, and then the account may store/);
+    assert.match(await refusal(), /"M" also receives the messages: .* storage limit/);
     await purgeStream(stage.nc, "M");
     await stage.expect(0, "undo", "S", "--append", "--yes");
   });
@@ -50,7 +50,7 @@ describe("an append that other streams store too", () => {
       await createStream(stage.nc, { name: "BEATS", sources: [{ name: "S", filter_subject: "S.beat" }], max_msgs: 1 });
       for (const subject of ["S.old", "S.beat"]) await stage.publish(subject, "new", 1);
       await eventually(async () => assert.equal((await stage.info("LAST")).state.messages, 1));
-      assert.match(await stage.expect(1, "undo", "S", "--append", "--yes"), /"LAST" gets them too, and keeps one/);
+      assert.match(await stage.expect(1, "undo", "S", "--append", "--yes"), /"LAST" keeps one value per subject/);
       await jsRequest(stage.nc, "STREAM.DELETE.LAST");
       stage.nc.subscribe("S.old", { callback: () => stage.nc.publish("S.beat", "new") });
       assert.doesNotMatch(await stage.expect(0, "undo", "S", "--append", "--yes"), /BEATS/);
@@ -72,7 +72,7 @@ it("MG-50: a second undo after an append does not repeat the live jobs that were
   await stage.expect(0, "undo", "JOBS", "--yes");
   await using _worker = new Fetcher(stage.nc, "JOBS", "work");
   await eventually(async () => assert.equal((await stage.info("JOBS")).state.messages, 0));
-  assert.match((await stage.run("undo", "JOBS", "--yes")).said, /nothing comes back/);
+  assert.match((await stage.run("undo", "JOBS", "--yes")).said, /no messages to restore/);
   assert.equal((await stage.info("JOBS")).state.last_seq, 12);
 });
 
@@ -96,7 +96,7 @@ it(
     const said = await stage.expect(3, "undo", bucket.stream, "--yes");
     assert.match(
       said,
-      /from its mirror "KV_far".*its copy "ALL" may have later values.*WRONG: its mirror "KV_far" was ahead/s,
+      /from its mirror "KV_far".*its copy "ALL" may have newer values.*WRONG: its mirror "KV_far" was ahead/s,
     );
     assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
   },
@@ -131,7 +131,7 @@ it("MG-47: a replacement names a mirror that still answers reads of the bucket w
   await bucket.put("host", "bad");
   await eventually(async () => assert.equal((await stage.info("COPY")).state.last_seq, 2));
   const said = await stage.expect(3, "restore", "latest", bucket.stream, "--if-exists", "replace", "--safety-snapshot");
-  assert.match(said, /WRONG: its mirror "COPY" keeps the later messages/);
+  assert.match(said, /WRONG: its mirror "COPY" has mirror_direct enabled and still contains messages newer/);
 });
 
 for (const version of ["2.14", "2.15"] as const) {

@@ -156,7 +156,7 @@ describe("a backup directory (docs/design/backup-directory.md)", () => {
   it("BD-12: is refused if the manifest is damaged, but accepted with unknown fields", async () => {
     const text = readFileSync(inside("relight.json"), "utf8");
     writeFileSync(inside("relight.json"), text.replace('"messages": 200', '"messages": 100'));
-    assert.match((await failure("BACKUP_INVALID", readBackup(directory))).message, /its checksum is wrong/);
+    assert.match((await failure("BACKUP_INVALID", readBackup(directory))).message, /checksum mismatch/);
     writeFileSync(inside("relight.json"), text);
     writeManifest({ weather: "fine" });
     assert.equal((await dryRun()).status, "planned");
@@ -164,7 +164,7 @@ describe("a backup directory (docs/design/backup-directory.md)", () => {
 
   it("BD-13: is refused if the manifest has a newer version", async () => {
     writeManifest({ relight: 2 });
-    assert.match((await failure("BACKUP_INVALID", readBackup(directory))).message, /newer Relight/);
+    assert.match((await failure("BACKUP_INVALID", readBackup(directory))).message, /newer version of Relight/);
   });
 
   it("BD-14: is refused if the manifest belongs to another backup", async () => {

@@ -47,12 +47,12 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       const { code, said } = await verdict("broken");
       assert.equal(code, 13);
       assert.deepEqual(said.toSorted(), [
-        'object "(NUIDREPLACED00000000D2)": these chunks have no description: the upload was not finished, or the description was deleted',
-        'object "report.pdf": only 5 of its 6 chunks exist',
+        'object "(NUIDREPLACED00000000D2)": orphaned chunks: the upload did not finish or the object metadata was deleted',
+        'object "report.pdf": expected 6 chunks but found 5',
       ]);
       const listed = await relight("archive", "ls", story.path("broken"));
-      assert.match(listed.stdout, /report\.pdf .* only 5 of its 6 chunks exist/);
-      assert.match(listed.stdout, /Grüße aus 東京\.txt .* ✓ digest right/);
+      assert.match(listed.stdout, /report\.pdf .* expected 6 chunks but found 5/);
+      assert.match(listed.stdout, /Grüße aus 東京\.txt .* ✓ digest verified/);
     });
   });
 }

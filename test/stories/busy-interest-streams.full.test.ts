@@ -84,7 +84,7 @@ async function restoreAndTake(session: Session, stored: StoredStream, replicas: 
   });
   assert.equal(result?.status, "restored", JSON.stringify(result));
   assert.equal(result.plan.expected.atLeast, facts.streamLastSequence - taken);
-  assert.ok(result.plan.warnings.some((text) => text.startsWith('consumer "quick" was ahead of the archive')));
+  assert.ok(result.plan.warnings.some((text) => text.startsWith('consumer "quick" was ahead of the backup')));
   await publishOne(nc, { subject: `${name}.c`, payload: "after the restore" });
   const last = facts.streamLastSequence + 1;
   const sequences: number[] = [];

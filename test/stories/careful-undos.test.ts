@@ -42,9 +42,9 @@ describe("what an undo says, and what it leaves alone", () => {
     await createConsumer(stage.nc, "A", { name: "tail", deliver_policy: "new", inactive_threshold: 600e9 });
     const fresh = await stage.publish("A.new", "new", 2);
     const said = await stage.expect(0, "undo", "A", "--yes");
-    assert.match(said, /deleted and built again.*readers wait.*does not wait for ack.*max_msgs.*--append/s);
+    assert.match(said, /deleted and rebuilt.*consumers will wait.*without waiting for an ack.*max_msgs.*--append/s);
     assert.doesNotMatch(said, /Consumer "tail"/);
-    await stage.expect(0, ...commandAfter("has come since:", said), "--safety-dir", stage.path("safety"));
+    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said), "--safety-dir", stage.path("safety"));
     assert.deepEqual(await stage.texts("A"), fresh);
   });
 
@@ -60,7 +60,10 @@ describe("what an undo says, and what it leaves alone", () => {
       await jsRequest(stage.nc, `STREAM.DELETE.${retention}`);
       await begin("new");
       await fetchMessages(stage.nc, retention, "work", 1);
-      assert.match(await stage.expect(0, "undo", retention, "--dry-run"), /stop the workers first.*--append/s);
+      assert.match(
+        await stage.expect(0, "undo", retention, "--dry-run"),
+        /stop consumer applications first.*--append/s,
+      );
     });
   }
 
@@ -80,7 +83,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await deleteMessage(stage.nc, "B", 7, true);
     assert.match(
       await stage.expect(0, "undo", "B", "--dry-run"),
-      /warning: 1 message \(sequence 7\) was deleted one by one/,
+      /warning: 1 message \(sequence 7\) was deleted individually/,
     );
   });
 
@@ -90,8 +93,8 @@ describe("what an undo says, and what it leaves alone", () => {
     await stage.expect(16, "backup", "C");
     await sleep(5);
     const said = await stage.expect(0, "undo", "C", "--to", new Date().toISOString(), "--yes");
-    assert.match(said, /nothing comes back.*C lost messages after its backup/s);
-    await stage.expect(0, ...commandAfter("earlier one:", said), "--yes");
+    assert.match(said, /no messages to restore.*C lost messages after the backup/s);
+    await stage.expect(0, ...commandAfter("earlier time:", said), "--yes");
     assert.deepEqual(await stage.texts("C"), old);
   });
 
@@ -99,7 +102,7 @@ describe("what an undo says, and what it leaves alone", () => {
     const old = await backedUp("D");
     await jsRequest(stage.nc, "STREAM.DELETE.D");
     await stage.create("D_V2", { subjects: ["D.>"] });
-    await stage.expect(0, ...commandAfter("without subjects:", await stage.expect(1, "undo", "D", "--yes")));
+    await stage.expect(0, ...commandAfter("with no subjects:", await stage.expect(1, "undo", "D", "--yes")));
     assert.deepEqual(await stage.texts("D_OLD"), old);
     await stage.expect(16, "backup", "D_V2");
   });
@@ -110,7 +113,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await stage.expect(0, "backup", "E");
     await purgeStream(stage.nc, "E");
     const said = await stage.expect(0, "undo", "E", "--yes");
-    assert.deepEqual([said.match(/all data is sent/g)?.length, (await consumerOf("E")).num_pending], [1, 0]);
+    assert.deepEqual([said.match(/upload complete/g)?.length, (await consumerOf("E")).num_pending], [1, 0]);
   });
 
   it("MG-40: gives a consumer its settings back after a kill, and in a restore of the safety snapshot", async () => {
@@ -123,12 +126,15 @@ describe("what an undo says, and what it leaves alone", () => {
     };
     await stage.kill(({ text }) => text.includes("held by a swap"), "undo", "F", "--yes");
     await eventually(async () => assert.equal((await settings())[1], 1e6));
-    assert.match(await stage.expect(0, "stream", "info", "F"), /workers get no messages.*killed.*relight undo F/s);
-    assert.match(await stage.expect(16, "backup", "F"), /F: its clients wait, because a restore has not ended/);
+    assert.match(
+      await stage.expect(0, "stream", "info", "F"),
+      /consumers receive no messages.*interrupted.*relight undo F/s,
+    );
+    assert.match(await stage.expect(16, "backup", "F"), /F: clients are blocked by an unfinished restore/);
     assert.match((await stage.run("status")).said, /relight undo \S*F/);
     const said = await stage.expect(0, "undo", "F", "--yes");
     assert.deepEqual(await settings(), ["mine", 60e9]);
-    await stage.expect(0, ...commandAfter("has come since:", said), "--safety-dir", stage.path("safety"));
+    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said), "--safety-dir", stage.path("safety"));
     assert.deepEqual(await settings(), ["mine", 60e9]);
   });
 
@@ -140,7 +146,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await eventually(async () => assert.equal((await consumerOf("G")).push_bound, true));
     assert.match(
       await stage.withoutWaiting("undo", "G", "--yes"),
-      /workers of consumer "work" may pause.*the workers of consumer "work" were not seen to return/s,
+      /clients of consumer "work" may pause.*could not confirm that clients of consumer "work" resumed/s,
     );
   });
 });
@@ -165,8 +171,8 @@ it(
     for (const words of ["undo S", "restore latest --if-exists replace"]) {
       const planFor = (user: string): Promise<string> =>
         stage.expect(0, ...words.split(" "), "--dry-run", "--user", user, "--password", "secret");
-      assert.match(await planFor("silent"), /consumer "work" may stop until they are restarted/);
-      assert.doesNotMatch(await planFor("app"), /this user may not/);
+      assert.match(await planFor("silent"), /consumer "work" may stall until they are restarted.*no permission/);
+      assert.doesNotMatch(await planFor("app"), /may stall|permission/);
     }
   },
 );
@@ -179,7 +185,10 @@ it("an undo says that an older server starts a consumer in memory again", widens
   await answer(stage.nc, await fetchMessages(stage.nc, "S", "work", 20));
   await stage.expect(0, "backup");
   await purgeStream(stage.nc, "S");
-  assert.match(await stage.expect(0, "undo", "S", "--yes"), /up to 20 messages twice.*kept in memory/s);
+  assert.match(
+    await stage.expect(0, "undo", "S", "--yes"),
+    /Up to 20 messages may be delivered twice.*in-memory consumer "work" will restart/s,
+  );
 });
 
 it("an undo on 2.9 refuses a stream that cannot be blocked, and can append to it", needs29, async () => {
@@ -189,7 +198,7 @@ it("an undo on 2.9 refuses a stream that cannot be blocked, and can append to it
   await stage.expect(0, "backup");
   await purgeStream(stage.nc, "S");
   assert.match(await stage.expect(1, "undo", "S", "--yes"), /republish\.src.*--append/s);
-  assert.match(await stage.expect(0, "undo", "S", "--yes", "--append"), /republishes each of them/);
+  assert.match(await stage.expect(0, "undo", "S", "--yes", "--append"), /republished to again/);
   assert.deepEqual(await stage.texts("S"), old);
 });
 

@@ -131,7 +131,7 @@ describe(`with ten times the history and the keys, and ${lostKeys} lost ones`, {
     const idsIn = (text: string): readonly string[] => ids.filter((id) => text.includes(id));
     const text = await listed();
     assert.deepEqual(idsIn(text), ids.slice(-20));
-    assert.match(text, new RegExp(`^${ids.length - 20} older snapshots are not shown`, "m"));
+    assert.match(text, new RegExp(`^${ids.length - 20} older snapshots not shown`, "m"));
     for (const flag of ["--all", "--json"]) assert.deepEqual(idsIn(await listed(flag)), ids);
   });
 

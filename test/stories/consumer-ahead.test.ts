@@ -48,8 +48,14 @@ for (const version of testedCases(["2.12"], "2.10")) {
       await scene.relight(0, "drill", "restore", "latest");
       await scene.send(9);
       assert.deepEqual(await scene.consumeAll("ship", 3), scene.sent.slice(40));
-      assert.match((await scene.relight(16, "backup")).stdout, /"ship" was ahead of the stream, and has skipped/);
-      assert.match((await scene.relight(1, "undo", "ORDERS", "--append", "--yes")).stderr, /append cannot move it/);
+      assert.match(
+        (await scene.relight(16, "backup")).stdout,
+        /"ship" was ahead of the stream's last sequence and skipped/,
+      );
+      assert.match(
+        (await scene.relight(1, "undo", "ORDERS", "--append", "--yes")).stderr,
+        /append cannot rewind consumer "ship"/,
+      );
       await scene.relight(0, "undo", "ORDERS", "--yes");
       // No backup has seen it acknowledge 21 to 30.
       assert.deepEqual((await scene.consumeAll("ship", 20)).toSorted(), scene.sent.slice(20, 40).toSorted());

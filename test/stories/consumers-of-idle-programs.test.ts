@@ -38,13 +38,12 @@ for (const version of testedVersions(["2.15"], "2.14")) {
         await relight("stream", "backup", stream, story.path(stream));
         await story.session.api.deleteStream(stream);
 
-        const warning =
-          /the server deletes consumer "billing" and its position unless its program uses it within 10 min/;
+        const warning = /consumer "billing" and its position will be deleted unless a client uses it within 10 min/;
         assert.match((await relight("stream", "restore", story.path(stream), "--dry-run")).stdout, warning);
         const { stdout } = await relight("stream", "restore", story.path(stream));
         assert.match(
           stdout,
-          /the server deletes consumer "billing" and its position at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC unless/,
+          /consumer "billing" and its position will be deleted at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC unless/,
         );
         assert.equal((await info(stream, "billing")).config.inactive_threshold, 600 * second);
         await story.session.api.deleteStream(stream);
@@ -52,7 +51,7 @@ for (const version of testedVersions(["2.15"], "2.14")) {
         const kept = await relight("stream", "restore", story.path(stream), "--lift-inactive-threshold");
         const back = `nats consumer edit ${stream} billing --inactive-threshold 600s`;
         assert.ok(kept.stdout.includes(back), kept.stdout);
-        assert.doesNotMatch(kept.stdout, /deletes consumer/);
+        assert.doesNotMatch(kept.stdout, /its position will be deleted/);
         const { config, ack_floor } = await info(stream, "billing");
         assert.deepEqual([config.inactive_threshold ?? 0, ack_floor.stream_seq], [0, 20]);
       });
@@ -86,7 +85,7 @@ for (const version of testedVersions(["2.15"], "2.14")) {
         await story.session.api.deleteStream(stream);
         const { stdout } = await relight("stream", "restore", story.path(stream));
         const { duplicate = false } = await publishOne(story.nc, message);
-        assert.equal(/are stored twice if they are published again before/.test(stdout), !duplicate, stdout);
+        assert.equal(/will not be deduplicated if they are republished before/.test(stdout), !duplicate, stdout);
       });
     }
 
@@ -98,7 +97,10 @@ for (const version of testedVersions(["2.15"], "2.14")) {
       const heard = story.nc.subscribe("deliver.app");
       await story.nc.flush();
       const { stdout } = await relight("stream", "restore", story.path("pushed"), "--as", "PUSHED_CHECK");
-      assert.match(stdout, /consumer "app" delivers to _RELIGHT\.DELIVER\.PUSHED_CHECK\.app instead of deliver\.app/);
+      assert.match(
+        stdout,
+        /consumer "app" delivers to _RELIGHT\.DELIVER\.PUSHED_CHECK\.app, .* subscribe to deliver\.app/,
+      );
       assert.equal((await info("PUSHED_CHECK", "app")).delivered.consumer_seq, 0);
       assert.equal((await info("PUSHED_CHECK", "app")).config.deliver_subject, "_RELIGHT.DELIVER.PUSHED_CHECK.app");
       heard.unsubscribe();

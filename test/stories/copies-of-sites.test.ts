@@ -23,8 +23,8 @@ describe("a copy of a site", () => {
     await writeFile(file, `server: ${east.url}\nrepository: ${local.address}\n`);
     const copy = `copy --to ${offsite.address}`;
     const said = await local.ends(0, undefined, `${copy} --agent-config ${file}`);
-    assert.match(said, /holds are not copied.*repeat the command with --site staging/s);
-    assert.doesNotMatch(await local.ends(0, undefined, `${copy} --site staging`), /holds|repeat/);
+    assert.match(said, /holds are not copied.*rerun the command with --site staging/s);
+    assert.doesNotMatch(await local.ends(0, undefined, `${copy} --site staging`), /holds|rerun/);
     assert.deepEqual(await offsite.stored("staging"), later);
   });
 
@@ -93,8 +93,14 @@ describe("a copy of a site", () => {
     await offsite.ends(0, west, "restore latest");
     await write(west.url, ["west"]);
     await offsite.backUp(west, named);
-    assert.match(await offsite.ends(1, undefined, `copy --to ${local.address}`), /would hide them.*relight backup/s);
-    assert.match(await local.ends(16, west, `backup ${named}`), /two claims/);
+    assert.match(
+      await offsite.ends(1, undefined, `copy --to ${local.address}`),
+      /would hide those backups.*relight backup/s,
+    );
+    assert.match(
+      await local.ends(16, west, `backup ${named}`),
+      /two (sets of servers identify as|deployments claim to be) site prod/,
+    );
     await local.ends(0, west, "site move prod --yes");
     await local.ends(16, west, `backup ${named}`);
     await offsite.ends(0, undefined, `copy --to ${local.address}`);

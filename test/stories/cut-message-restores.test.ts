@@ -114,7 +114,7 @@ describe("the connection is cut during a restore message by message", { concurre
           },
         });
         assert.ok(result?.status === "failed", JSON.stringify(result));
-        assert.match(result.error.message, /the original stream was put back/);
+        assert.match(result.error.message, /rolled back to its original state/);
         assertSameStream(live, await readStream(story.nc, "CACHE"), anew);
         assert.deepEqual(await leftovers(), []);
         await story.session.api.deleteStream("CACHE");

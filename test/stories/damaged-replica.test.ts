@@ -35,7 +35,7 @@ async function repairAsTold(version: string, home: string): Promise<void> {
   const servers = `-s ${cluster.urls.join()} --system-context sys.json`;
   const setup = await paste(`relight setup --yes ${servers} -r backups --agent-config ${file}`);
   assert.equal(setup.code, 0, setup.stdout + setup.stderr);
-  const [written, key] = [readFileSync(file, "utf8"), "verify replicas:\n  every: 1h\n  read: 1GiB\n"];
+  const [written, key] = [readFileSync(file, "utf8"), "verify_replicas:\n  every: 1h\n  read: 1GiB\n"];
   assert.ok(written.includes(key), written);
 
   const [damaged] = cluster.servers;
@@ -54,13 +54,13 @@ async function repairAsTold(version: string, home: string): Promise<void> {
   }, 1_000);
 
   // The damage lies about 12 MiB into the three replicas, so only a run that continues another one reaches it.
-  const settings = [written.replace(key, "verify replicas: { every: 1s, read: 5MiB }\n"), "listen: 127.0.0.1:0"];
+  const settings = [written.replace(key, "verify_replicas: { every: 1s, read: 5MiB }\n"), "listen: 127.0.0.1:0"];
   await using agent = new AgentProcess(home, file, settings);
-  const alarm = await agent.says("alarm", new RegExp(`^APP/ORDERS: its replica on ${damaged.name} is damaged`));
-  await agent.says("verification", /of replicas: no damage found/);
+  const alarm = await agent.says("alarm", new RegExp(`^APP/ORDERS: the replica on ${damaged.name} is damaged`));
+  await agent.says("verification", /of replica data: no damage found/);
   await eventually(async () => {
     const status = await paste("relight status -r backups");
-    assert.match(status.stdout, /is damaged[\s\S]*Not checked for damaged replicas: APP\/JOBS \(work queue\)/);
+    assert.match(status.stdout, /is damaged[\s\S]*Replica verification skipped: APP\/JOBS \(work queue\)/);
   }, 1_000);
 
   let isRepaired = false;
@@ -81,9 +81,9 @@ async function repairAsTold(version: string, home: string): Promise<void> {
         const { code, stdout, stderr } = await paste(step.slice(step.indexOf(": ") + 2));
         assert.equal(code, 0, `${step}\n${stdout}${stderr}`);
       };
-      if (step.includes("Stop the nats-server")) await damaged.terminate("SIGTERM");
-      else if (step.includes("Start it again")) await damaged.launch();
-      else await (step.includes("repeat that") ? eventually(run, 1_000) : run());
+      if (step.includes("Stop nats-server")) await damaged.terminate("SIGTERM");
+      else if (step.includes("Start the server again")) await damaged.launch();
+      else await (step.includes("retry while") ? eventually(run, 1_000) : run());
     }
   } finally {
     isRepaired = true;

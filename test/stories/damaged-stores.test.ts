@@ -55,10 +55,10 @@ for (const version of versions) {
         // 2.15 leaves the message out and reports success. Older servers send the damaged data.
         const where =
           version === "2.15"
-            ? /has 767 messages, but at least 768 .*; missing: 6$/
+            ? /expected at least 768 messages in the archive but found 767 .*; missing: 6$/
             : /^the .*: msgs\/1\.blk: the record at /;
         assert.match(error.message, where);
-        assert.match(error.hint, /own copy is damaged/);
+        assert.match(error.hint, /data on the server is damaged/);
         return true;
       });
       assert.deepEqual(

@@ -76,7 +76,10 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     await stage.expect(16, "backup", "few");
     await sleep(200);
     await bucket.delete(51, 53);
-    assert.match(await stage.expect(0, "undo", "few", "--yes"), /stays open until .*\n +relight undo KV_few --key '>'/);
+    assert.match(
+      await stage.expect(0, "undo", "few", "--yes"),
+      /is reported until .*\n +relight undo KV_few --key '>'/,
+    );
     assert.match(await stage.expect(3, "undo", "few", "--yes"), /relight undo KV_few --key '>'/);
     assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [names(51, 53), true]);
     await stage.expect(0, "undo", "few", "--key", ">", "--yes");

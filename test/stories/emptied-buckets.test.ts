@@ -32,7 +32,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await bucket.put("k0", "after the backup");
     for (const key of keys) await bucket.delete(key);
     await bucket.put("k1", "after the accident");
-    assert.match(await stage.expect(0, "undo"), /KV_conf had 19 keys deleted after its backup/);
+    assert.match(await stage.expect(0, "undo"), /KV_conf had 19 keys deleted after the backup/);
     await stage.expect(0, "undo", "conf", "--yes");
     assert.deepEqual(await bucket.values(), { ...valuesOf(keys), k0: "after the backup", k1: "after the accident" });
     assert.doesNotMatch(await stage.expect(0, "undo"), /KV_conf/);
@@ -47,8 +47,8 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "backup", "users", "docs");
     for (const key of keys) await Promise.all([bucket.purge(key), store.delete(key)]);
     const said = await stage.expect(16, "backup", "users", "docs");
-    assert.match(said, /20 of its 21 keys were deleted/);
-    assert.match(said, /20 of its 20 objects were deleted/);
+    assert.match(said, /20 of 21 keys were deleted/);
+    assert.match(said, /20 of 20 objects were deleted/);
     await bucket.delete("later");
     await stage.expect(0, "restore", "latest", "users", "docs", "--if-exists", "merge", "--yes");
     assert.deepEqual([await bucket.values(), await store.contents()], [valuesOf(keys), valuesOf(keys)]);
@@ -69,7 +69,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
       await stage.expect(0, "backup", "sessions");
     }
     for (const key of names("user", 100)) await bucket.delete(key);
-    assert.match(await stage.expect(16, "backup", "sessions"), /100 of its 130 keys were deleted/);
+    assert.match(await stage.expect(16, "backup", "sessions"), /100 of 130 keys were deleted/);
   });
 
   for (const isLastStepSeen of [true, false]) {
@@ -158,10 +158,10 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "stream", "backup", "named", stage.path("named"));
     await stage.expect(0, "backup", "named");
     assert.match(await stage.expect(0, "find", "named", "--subject", ">"), /\$KV.named.a/);
-    assert.match(await stage.expect(0, "restore", "latest", "named", "--as", "named2"), /no bucket.*--as KV_named2/);
+    assert.match(await stage.expect(0, "restore", "latest", "named", "--as", "named2"), /plain stream.*--as KV_named2/);
     await RawObjectStore.create(stage.nc, "named");
     await stage.expect(0, "backup", "OBJ_named");
-    assert.match(await stage.expect(1, "undo", "named"), /has no stream named/);
+    assert.match(await stage.expect(1, "undo", "named"), /stream named not found/);
   });
 });
 

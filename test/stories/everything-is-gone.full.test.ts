@@ -108,10 +108,10 @@ describe("the runbook, for a site that nsc has made", () => {
       await site.awaitServers(3);
 
       const planned = await paste(reader, 3, plan);
-      assert.match(planned, /^The site can hold all that is not refused.*LAPSED: its JWT expired/ms);
-      assert.doesNotMatch(planned, /on the old site/);
+      assert.match(planned, /^The target site can host all streams except.*LAPSED: the account JWT expired/ms);
+      assert.doesNotMatch(planned, /on the original site/);
       // Without the user of the callout's account, its stream must go nowhere.
-      assert.match(await paste(reader, 3, restore), /GATE@hub\/OF_GATE: .*callout.*push your accounts again/s);
+      assert.match(await paste(reader, 3, restore), /GATE@hub\/OF_GATE: .*callout.*Push your current accounts/s);
       await nsc.run("edit account LAPSED --expiry 1y");
       await site.push("--account LAPSED");
       assert.match(await paste(reader, 0, withGate(restore)), /Restored 2 streams.*no difference/s);

@@ -66,7 +66,7 @@ describe("the runbook for a site that is gone", () => {
     const steps = relightBlocks("3.", "4.", "5.", "6.", "Before it happens");
     assert.match(
       await paste({ ...reader, url: site.url }, 0, ...steps),
-      /The site can hold it all.*as of .*no difference.*Nothing remains to do.*push your accounts again.*Everything came back/s,
+      /The target site can host all streams.*as of .*no difference.*No further action is required.*Push your current accounts.*Drill passed/s,
     );
     assert.deepEqual(compareSites(before, await readSite(site)), []);
   });
@@ -137,7 +137,7 @@ describe("the runbook for a site that is gone", () => {
     const output = await paste({ ...reader, url }, 0, ...relightBlocks("5.", "Before it happens").map(withUser));
     assert.match(
       output,
-      /Restored 2 accounts and 3 streams with 3 messages.*Nothing remains to do.*Everything came back/s,
+      /Restored 2 accounts and 3 streams with 3 messages.*No further action is required.*Drill passed/s,
     );
     const application = await login("SHOP");
     await publishAll(application, [{ subject: "hub.ORDERS.large", payload: "x".repeat(2 ** 21) }]).finally(() =>

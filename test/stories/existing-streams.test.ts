@@ -96,7 +96,7 @@ for (const version of versions) {
       const result = await restore("REFUSED", { ifExists: "replace", config });
       assert.equal(result.status, "failed");
       assert.ok(result.status === "failed" && isRelightError(result.error, "RESTORE_REFUSED"));
-      assert.match(result.error.message, /the server refuses the configuration/);
+      assert.match(result.error.message, /the server rejected the stream configuration/);
       assertSameStream(live, await readStream(story.nc, "REFUSED"));
     });
 
@@ -107,7 +107,7 @@ for (const version of versions) {
       const onPlanned = (): void => void proxy.cutAfter("toServer", 2 ** 20);
       const result = await restore("CUT", { ifExists: "replace" }, session, { onPlanned });
       assert.ok(result.status === "failed" && isRelightError(result.error, "CONNECTION_LOST"), JSON.stringify(result));
-      assert.match(result.error.message, /the original stream was put back/);
+      assert.match(result.error.message, /rolled back to its original state/);
       assertSameStream(live, await readStream(story.nc, "CUT"), { created: true });
       assert.ok(existsSync(String(result.error.context.safety)), "the safety backup stays");
     });

@@ -92,7 +92,7 @@ describe("the exit code tells a script what happened", { concurrency: 2 }, () =>
     assertFailed(
       await relight("stream", "restore", story.path("hurt"), "--if-exists", "replace"),
       13,
-      /SHA-256 differs/,
+      /SHA-256 checksum mismatch/,
     );
   });
 

@@ -62,7 +62,7 @@ describe("the recipe for a fail-back", () => {
         const code = at === 0 && before === "a claim" ? 16 : 0;
         const said = await shared.ends(code, undefined, words.replace("relight ", "") + yes + safety);
         // West has given the sequence of east's last message to another one.
-        if (safety) assert.match(said, /ORDERS: 1 message of the stream that was replaced/);
+        if (safety) assert.match(said, /ORDERS: 1 message from the replaced stream/);
       }
 
       assert.deepEqual(await read(east.url), [...real, ...later]);

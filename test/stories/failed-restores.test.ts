@@ -99,7 +99,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
         },
       });
       assert.ok(failed?.status === "failed" && isRelightError(failed.error, "CONNECTION_LOST"), JSON.stringify(failed));
-      assert.match(failed.error.message, /a half-made stream "GONE" may be left .* relight stream info GONE/);
+      assert.match(failed.error.message, /a partially restored stream "GONE" may remain .* relight stream info GONE/);
     },
   );
 

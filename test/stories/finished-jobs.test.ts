@@ -53,11 +53,9 @@ describe("an undo and the jobs that were finished since the accident", () => {
     for (const name of ["idle", "busy"]) await scene.consume(name, 3);
     const { plan } = await scene.undo({ dryRun: true });
     const planned = mergePlanText(plan ?? assert.fail(), plan?.merge ?? assert.fail());
-    assert.match(planned, /old messages come after newer ones.*--keep-order/s);
-    assert.ok(
-      planSteps(plan ?? assert.fail(), "").includes("It keeps its position, so old messages come after newer ones."),
-    );
-    assert.doesNotMatch(planned, /will be delivered again/);
+    assert.match(planned, /Restored messages will arrive after newer messages.*--keep-order/s);
+    assert.ok(planSteps(plan ?? assert.fail(), "").includes("Restored messages will arrive after newer messages."));
+    assert.doesNotMatch(planned, /will be redelivered/);
 
     const last = await scene.publish(1);
     await scene.consume("idle", 1);
@@ -65,7 +63,10 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const result = await scene.undo();
     for (const { reply } of inFlight) scene.nc.publish(reply, "+ACK");
     const said = mergeResultText(result.status === "restored" ? result.done : assert.fail(), mergeOf(result), true);
-    assert.match(said, /"busy" goes back, so 3 messages will be delivered again.*"idle" gets 6 old messages after/s);
+    assert.match(
+      said,
+      /"busy" was rewound, so 3 messages will be redelivered.*"idle" will receive 6 restored messages after/s,
+    );
     assert.deepEqual(await scene.consumeAll("idle", 6), old);
     assert.deepEqual(await scene.consumeAll("busy", 10), [...old, ...newer, ...last]);
   });

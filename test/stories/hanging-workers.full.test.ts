@@ -33,8 +33,8 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
       await purgeStream(stage.nc, "S");
       await pullEndlessly(stage.nc, "S", "tasks");
       const said = await stage.expect(3, ...command.split(" "), "--safety-dir", stage.path("safety"));
-      assert.match(said, /pulls of consumer "tasks" still wait, and will be cut off/);
-      assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
+      assert.match(said, /pull requests on consumer "tasks" are still pending and will be interrupted/);
+      assert.match(said, /Action required: no client resumed reading from consumer "tasks"/);
     });
   }
 
@@ -44,8 +44,8 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     await createConsumer(stage.nc, "S", { durable_name: "tasks" });
     await pullEndlessly(stage.nc, "S", "tasks");
     const said = await stage.expect(3, "undo", "S", "--yes");
-    assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
-    assert.doesNotMatch(said, /cut off/);
+    assert.match(said, /Action required: no client resumed reading from consumer "tasks"/);
+    assert.doesNotMatch(said, /will be interrupted|swap interrupted/);
   });
 
   it("MG-56: is a fault of the restore of a site, which does not wait account by account", async () => {
@@ -62,8 +62,8 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
       await eventually(async () => assert.ok((await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work")).push_bound));
     }
     const { stdout, stderr } = await story.restore(3, "--yes", "--if-exists", "merge", "--parallel", "1");
-    assert.equal(stderr.match(/the stream is open; waiting/g)?.length, 2, stderr);
-    assert.match(stdout, /no worker has returned to consumer "work"/);
+    assert.equal(stderr.match(/the stream is online; waiting/g)?.length, 2, stderr);
+    assert.match(stdout, /no client resumed reading from consumer "work"/);
   });
 
   it("MG-58: is not looked for at a paused consumer", async () => {
@@ -71,7 +71,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     await purged(stage, "S");
     await createConsumer(stage.nc, "S", { durable_name: "tasks", pause_until: "2100-01-01T00:00:00Z" });
     await pullEndlessly(stage.nc, "S", "tasks");
-    assert.match(await stage.expect(0, "undo", "S", "--yes"), /no worker was awaited at the paused consumer "tasks"/);
+    assert.match(await stage.expect(0, "undo", "S", "--yes"), /did not wait for clients of paused consumer "tasks"/);
   });
 
   it("MG-57: is not hidden by another worker of its consumer, and is among the faults of the JSON", async () => {
@@ -87,7 +87,10 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
       assert.equal((await jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.S.tasks")).num_waiting, 2),
     );
     await using worker = new Fetcher(stage.nc, "S", "tasks");
-    assert.match(await stage.expect(3, "undo", "S", "--yes", "--json"), /"faults":\[\{"text":"the swap cut off 1 pull/);
+    assert.match(
+      await stage.expect(3, "undo", "S", "--yes", "--json"),
+      /"faults":\[\{"text":"the swap interrupted 1 pull/,
+    );
     await eventually(() => assert.equal(worker.got.size, 20));
   });
 
@@ -106,7 +109,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     await createConsumer(stage.nc, "COPY", { durable_name: "tasks", deliver_policy: "new" });
     await pullEndlessly(stage.nc, "COPY", "tasks");
     const said = await stage.expect(3, "restore", "latest", "--if-exists", "merge", "--yes");
-    assert.match(said, /WRONG: no worker has returned to consumer "tasks"/);
+    assert.match(said, /Action required: no client resumed reading from consumer "tasks"/);
   });
 
   it("MG-56, is left for a person by cluster apply, which warns before it merges", async () => {
@@ -126,8 +129,11 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     const places = ["-r", on.at("repository"), "--ledger", on.at("ledger.json")];
     const run = await runRelight(on.directory, ["cluster", "apply", "--if-exists", "merge", ...flags, ...places]);
     assert.equal(run.code, 3, run.stdout + run.stderr);
-    assert.match(run.stderr, /WARNING: .*stop the workers first.*: done/s);
-    assert.match(run.stdout, /Left for a person:\n.*S: no worker has returned to consumer "tasks".*\n +Restart its/);
+    assert.match(run.stderr, /WARNING: .*stop consumer applications first.*: done/s);
+    assert.match(
+      run.stdout,
+      /Action required:\n.*S: no client resumed reading from consumer "tasks".*\n +Restart the consumer's clients/,
+    );
   });
 });
 
@@ -141,5 +147,5 @@ it("the restore of a site warns before it merges", async () => {
   await createConsumer(nc, "S", { durable_name: "work" });
   await fetchMessages(nc, "S", "work", 1);
   const { stderr } = await story.restore(0, "--yes", "--if-exists", "merge");
-  assert.match(stderr, /^warning: SHOP\/S: .*stop the workers first/m);
+  assert.match(stderr, /^warning: SHOP\/S: .*stop consumer applications first/m);
 });

@@ -38,7 +38,7 @@ for (const version of versions) {
       });
       await cut;
       assert.equal(manifest.attempts, 2);
-      assert.match(retries[0] ?? "", /connection was lost/);
+      assert.match(retries[0] ?? "", /connection lost/);
       assert.equal(manifest.content.messages, size * 64);
     });
 

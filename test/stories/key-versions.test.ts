@@ -55,9 +55,9 @@ describe("KY-12: an undo with --key and without --at", () => {
     for (const value of ["a", "b"]) await bucket.put("key", value).then(() => sleep(3));
     await bucket.delete("key");
     assert.deepEqual(await restoreEach(stage, "history", "key", () => bucket.values()), ["b", "a"]);
-    assert.match(await stage.expect(0, "undo", "history", "--key", "stable"), /no other value/);
+    assert.match(await stage.expect(0, "undo", "history", "--key", "stable"), /No other values/);
     await bucket.put("new", "value");
-    assert.match(await stage.expect(3, "undo", "history", "--key", "new"), /no restorable version/);
+    assert.match(await stage.expect(3, "undo", "history", "--key", "new"), /No restorable version/);
     assert.match(await stage.expect(1, "undo", "history", "--key", "typo"), /no key .* matches "typo"/);
   });
 

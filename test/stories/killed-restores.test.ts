@@ -45,17 +45,17 @@ describe("a restore of a stream in memory that is killed halfway", () => {
 
     const refused = await relight("stream", "restore", backup);
     assert.equal(refused.code, 1);
-    assert.match(refused.stderr, /"CACHE" already exists, half-made by a restore that was killed or still runs/);
+    assert.match(refused.stderr, /"CACHE" already exists but is incomplete: an earlier restore was interrupted/);
     assert.ok((refused.stdout + refused.stderr).includes(remove), refused.stdout + refused.stderr);
     const skipped = await relight("stream", "restore", backup, "--if-exists", "skip");
     assert.equal(skipped.code, 1, "half of a stream is not the stream");
-    assert.match(skipped.stderr, /"CACHE" is half-made/);
+    assert.match(skipped.stderr, /"CACHE" is incomplete/);
 
     const half = await relight("stream", "backup", "CACHE", story.path("half"));
     assert.equal(half.code, 3);
-    assert.ok(half.stdout.includes('"CACHE" is half-made') && half.stdout.includes(remove), half.stdout);
+    assert.ok(half.stdout.includes('"CACHE" is incomplete') && half.stdout.includes(remove), half.stdout);
     const planned = await relight("stream", "restore", story.path("half"), "--as", "HALF", "--dry-run");
-    assert.match(planned.stdout + planned.stderr, /taken after a restore of "CACHE" was killed/);
+    assert.match(planned.stdout + planned.stderr, /taken after an interrupted restore of "CACHE"/);
     const all = await relight("account", "backup", story.path("all"), "--json");
     assert.equal(all.code, 3);
     for (const line of all.stdout.trim().split("\n")) schemas.check("account-backup", JSON.parse(line));

@@ -95,7 +95,7 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
       const restore = { ifExists, arguments: ["--parallel", 1, "--limit-download", "300KiB"] };
       namespace.write("new.yaml", { mode: "restore", configuration: configurationFor(fresh), restore });
       await namespace.run(install(ifExists, "-f new.yaml"));
-      const done = /^(?:Done in .* Stream|restored) /im;
+      const done = /^(?:Done in .* stream|restored) /im;
       const lost = await namespace.pod(`${ifExists}-relight-1-1-`, done);
       lost.stop("SIGKILL");
       await lost.ended;
@@ -104,7 +104,7 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
 
       const job = await namespace.job(`${ifExists}-relight-1`);
       assert.deepEqual([job.ended, job.completedIndexes], ["Complete", "0-3"], namespace.logs);
-      assert.match(namespace.pods(`${ifExists}-relight-1-1-`).at(-1)?.log ?? "", /Shard 1\/4 continues/);
+      assert.match(namespace.pods(`${ifExists}-relight-1-1-`).at(-1)?.log ?? "", /Shard 1\/4 will resume/);
       for (const name of streams) {
         assertSameStream(await readOneStream(old.nc, name), await readOneStream(fresh.nc, name));
       }
@@ -115,7 +115,7 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
     await namespace.run(install("drill", "--set mode=drill"));
     assert.equal((await namespace.job("drill-relight-1")).ended, "Complete", namespace.logs);
     const logs = await namespace.run("kubectl logs --prefix --tail=-1 -l app.kubernetes.io/instance=drill");
-    const proven = [...logs.matchAll(/(S\d+) .*: the same/g)].map(([, name]) => name);
+    const proven = [...logs.matchAll(/(S\d+) .* verified/g)].map(([, name]) => name);
     assert.deepEqual(proven.sort(), streams.toSorted(), logs);
   });
 

@@ -77,7 +77,7 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
     const usual = "--set init=true,serviceAccountAnnotations.role=backup,networkPolicy.enabled=true";
     const ingress = "--set ingress.enabled=true,ingress.host=a.example,replicas=0";
     await namespace.run(`helm install relight ${chart} -f values.yaml ${usual} ${ingress}`);
-    assert.match(namespace.logs, /Made repository/);
+    assert.match(namespace.logs, /Created repository/);
     await namespace.run(
       "kubectl get serviceaccount/relight ingress/relight networkpolicy/relight; helm uninstall relight",
     );
@@ -86,7 +86,7 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
       configuration: `server: ${nats.server.url}\nrepository: /backups/nats\ndrill: false\nlisten: 0.0.0.0:9000\n`,
     });
     await namespace.run(`helm install relight ${chart} -f values.yaml -f plain.yaml ${usual} --wait`);
-    assert.match(namespace.logs, /is there already/);
+    assert.match(namespace.logs, /Repository \S+ already exists/);
     const { address } = await namespace.pod("relight-0", /backed up/);
     assert.equal((await fetch(`http://${address}:9000/healthz`)).status, 200);
 
@@ -102,7 +102,7 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
 
     const refused = namespace.start(`helm upgrade relight ${chart} --reuse-values --set shards=2`);
     assert.equal(await refused.ended, 1);
-    assert.match(refused.output, /All shards mount the claim backups, but it is ReadWriteOnce/);
+    assert.match(refused.output, /PersistentVolumeClaim backups is ReadWriteOnce/);
 
     await namespace.run(
       "helm uninstall relight; kubectl create secret generic other --from-literal=RELIGHT_PASSWORD=x",

@@ -47,7 +47,7 @@ for (const version of ["2.15", "2.14", "2.10"]) {
       const stored = await readBackup(path);
       const [result] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
       assert.equal(result?.status, "restored", JSON.stringify(result));
-      assert.doesNotMatch(JSON.stringify(result), /have not caught up/);
+      assert.doesNotMatch(JSON.stringify(result), /still catching up/);
       const before = await positionOf(nc);
       const leader = (await session.api.streamInfo(name)).cluster?.leader;
       await cluster.servers.find((server) => server.name === leader)?.kill();

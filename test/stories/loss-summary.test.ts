@@ -20,13 +20,13 @@ it("a partial restore ends with the command that gets the rest, also with --quie
     assert.equal(code, 0, stdout + stderr);
     return stdout;
   };
-  assert.doesNotMatch(await restore("--dry-run"), /In no backup/);
+  assert.doesNotMatch(await restore("--dry-run"), /Unrecoverable/);
   assert.equal(await restore("--quiet"), "");
 
   const cut = ["--subject", "ORDERS.none"];
   assert.match(
     await restore(...cut, "--quiet"),
-    /\nOnly in a backup:\n {2}ORDERS: 30 messages .*\nIn no backup:\n.*\n$/s,
+    /\nNot restored \(still in a backup\):\n {2}ORDERS: 30 messages .*\nUnrecoverable:\n.*\n$/s,
   );
   const summary: Summary<"restore"> = JSON.parse((await restore(...cut, "--json")).trim().split("\n").at(-1) ?? "");
   new ShippedSchemas().check("stream-restore", summary);
@@ -35,6 +35,6 @@ it("a partial restore ends with the command that gets the rest, also with --quie
 
   const pasted = await pasteIntoShell(directory, `${rest?.command} --yes`, {});
   assert.equal(pasted.code, 0, pasted.stdout + pasted.stderr);
-  assert.match(pasted.stdout, /\nBack:\n {2}ORDERS: 30 messages\.\nOnly in a backup: nothing\.\n/);
+  assert.match(pasted.stdout, /\nRestored:\n {2}ORDERS: 30 messages\.\nNot restored \(still in a backup\): none\n/);
   assert.equal((await session.api.streamInfo("ORDERS")).state.messages, 30);
 });

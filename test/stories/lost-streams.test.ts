@@ -54,7 +54,7 @@ describe("a server that has lost streams", () => {
     await story.backUp();
     await loseAtRestart(story, "$G", "streams", "ORDERS");
     const { text, offers } = await backUpAndForget(story);
-    assert.match(text, /^NOTE {4}ORDERS: the stream is no longer in the account/m);
+    assert.match(text, /^NOTE {4}ORDERS: the stream no longer exists on the server/m);
     assert.doesNotMatch(text, /KV_users:|OBJ_files:/);
     await undo(story, offers[0] ?? assert.fail(text));
     assertSameStream(before, await readStream(nc, "ORDERS"));

@@ -65,8 +65,8 @@ for (const version of ["2.10", "2.15"]) {
       for (const name of ["KV_copy", "KV_renamed"]) {
         const mirror = await keysOf(name);
         assert.deepEqual(mirror.keys, origin.keys, name);
-        assert.match(mirror.stderr, new RegExp(`${name} is a mirror of KV_users: .* Back up KV_users itself`));
-        assert.match(mirror.stderr, /this is a mirror of the bucket KV_users/, "said by the backup as well");
+        assert.match(mirror.stderr, new RegExp(`${name} is a mirror of KV_users\\. .* Back up KV_users as well`));
+        assert.match(mirror.stderr, /this stream mirrors bucket KV_users/, "said by the backup as well");
       }
     });
 

@@ -42,8 +42,11 @@ describe("a moment", () => {
       await bucket.put("both", "bad");
       if (isBackedUp) {
         await stage.expect(16, "backup", stream);
-        assert.match(await stage.expect(0, "cat", late, stream, "both"), /^(?=.*new)(?=.*since it was created again)/s);
-        assert.match(await stage.expect(0, "cat", early, stream, "old"), /next backup does not continue that of/);
+        assert.match(
+          await stage.expect(0, "cat", late, stream, "both"),
+          /^(?=.*new)(?=.*after the stream was recreated)/s,
+        );
+        assert.match(await stage.expect(0, "cat", early, stream, "old"), /history has a break after the backup of/);
       }
       await stage.expect(0, "undo", name, "--at", late, "--yes");
       assert.deepEqual(await bucket.values(), { fresh: "1", both: "new" });
@@ -63,7 +66,7 @@ describe("a moment", () => {
       await stage.expect(0, "restore", flag === "time" ? first : snapshot, stream, ...replacing());
       const time = await moment();
       await bucket.put("a", "bad");
-      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced it/s);
+      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced the stream/s);
       assert.match(await stage.expect(0, "cat", second, stream, "b"), /^2/);
       await stage.expect(0, "undo", stream, "--at", time, "--yes");
       assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
@@ -86,7 +89,7 @@ describe("a moment", () => {
       const time = await moment();
       await bucket.put("later", "1");
       const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
-      assert.match(plan, /1 key is deleted.*with 1 message; .*whatever that restore left out/s);
+      assert.match(plan, /1 key will be deleted.*with 1 message; .*messages skipped by that restore/s);
     },
   );
 
@@ -95,7 +98,7 @@ describe("a moment", () => {
     await stage.expect(0, "backup", "KV_emptied");
     await purgeStream(stage.nc, "KV_emptied");
     const plan = await stage.expect(0, "undo", "emptied", "--at", await moment(), "--dry-run");
-    assert.match(plan, /1 of the values were purged .* may have been gone at that time/);
+    assert.match(plan, /1 value may not have existed at the specified time .*purged/);
   });
 
   it("after a restore in which messages have expired takes the later ones from the next backup", widens, async () => {
@@ -153,7 +156,7 @@ describe("a moment", () => {
       const bucket = await RawBucket.create(stage.nc, "unclear", { max_msgs_per_subject: 1 });
       for (const value of ["1", "2"]) await bucket.put("fresh", value);
       const plan = await stage.expect(0, "undo", "unclear", "--at", await moment(), "--dry-run");
-      assert.match(plan, /1 of the values are from before the bucket's creation/);
+      assert.match(plan, /1 value from before the bucket's creation/);
     },
   );
 
@@ -166,7 +169,10 @@ describe("a moment", () => {
     await bucket.put("key", "bad");
     await eventually(async () => assert.equal((await stage.info("GONE_COPY")).state.last_seq, 2));
     await jsRequest(stage.nc, "STREAM.DELETE.KV_gone");
-    assert.match(await stage.expect(0, "undo", "gone", "--at", time, "--yes"), /some reads of "KV_gone" still get/);
+    assert.match(
+      await stage.expect(0, "undo", "gone", "--at", time, "--yes"),
+      /some reads of "KV_gone" will return them/,
+    );
   });
 
   for (const isDirect of [true, false]) {
@@ -187,7 +193,10 @@ describe("a moment", () => {
           assert.equal((await stage.info(copy)).state.last_seq, await bucket.lastSequence());
         await eventually(hasCopied);
         await purgeStream(stage.nc, stream);
-        assert.match(await stage.expect(0, "undo", name, "--at", time, "--yes"), /its copy .* may have later values/);
+        assert.match(
+          await stage.expect(0, "undo", name, "--at", time, "--yes"),
+          /downstream stream .* may have newer values/,
+        );
         await eventually(hasCopied);
         const last = await jsRequest(stage.nc, `STREAM.MSG.GET.${copy}`, { last_by_subj: `$KV.${name}.bad` });
         assert.equal((last.message as { data?: string }).data, isDirect ? undefined : btoa("x"));

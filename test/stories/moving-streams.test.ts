@@ -132,7 +132,7 @@ for (const version of versions) {
         await sleep(1_500);
       });
       assert.ok(kinds(result).includes("configuration"));
-      assert.match(result.manifest.moved.join("; "), /configuration was changed: .*max_age/);
+      assert.match(result.manifest.moved.join("; "), /configuration changed: .*max_age/);
       assert.equal(result.manifest.stream, "EXPIRED");
     });
 

@@ -48,7 +48,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       assert.deepEqual(stored?.manifest?.consumers.map(({ name }) => name).sort(), kept);
       const notes = stored?.manifest?.notes.join("\n") ?? "";
       for (const name of lost)
-        assert.match(notes, new RegExp(`"${name}".* not answer and .* not in the backup: consumer is offline`));
+        assert.match(notes, new RegExp(`"${name}".* did not respond and .* not backed up: consumer is offline`));
 
       const files = join(directory, "files");
       const older = await runRelight(directory, [

@@ -112,7 +112,7 @@ for (const version of versions) {
       const server = ["--server", single.url];
       const refused = await runRelight(directory, ["stream", "restore", path, ...server]);
       assert.equal(refused.code, 1);
-      assert.match(refused.stderr, /asks for 3 replicas, and this server is not in a cluster/);
+      assert.match(refused.stderr, /requires 3 replicas, but the server is not clustered/);
       assert.match(refused.stderr, /--replicas 1/);
       await using there = await openTestSession(single.url);
       assert.deepEqual(await there.api.streamNames(), []);

@@ -81,7 +81,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       const report = await reportOf("restore", "latest", "S", "--subject", "S.urgent");
       assert.deepEqual([report.back[0]?.count, left(report), report.in_no_backup.length], [60, [["missing", 3]], 1]);
       assert.deepEqual(await alarms(), ["S"]);
-      assert.match(await stage.expect(0, "undo"), /S was restored with only a part/);
+      assert.match(await stage.expect(0, "undo"), /S was only partially restored/);
       const newer = await stage.publish("S.urgent", "new", 2);
       for (const _run of [1, 2]) await stage.expect(0, "backup");
       await thinOut();
@@ -223,14 +223,20 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
         const texts = await stage.publish(`${name}.a`, "old", 200);
         await stage.expect(0, "backup");
         await update(name, { max_msgs: 5 });
-        assert.match(await stage.expect(0, "undo"), new RegExp(`${name} lost messages to a lower max_msgs`));
+        assert.match(
+          await stage.expect(0, "undo"),
+          new RegExp(`${name} lost messages .* because max_msgs was lowered`),
+        );
         for (const round of ["a", "b", "c"]) {
           texts.push(...(await stage.publish(`${name}.a`, round, 5)));
           if (round !== "c") await stage.expect(0, "backup");
         }
         if (isRaisedByHand) await update(name, { max_msgs: 2_000 });
         assert.deepEqual(await alarms(), []);
-        assert.match(await stage.expect(0, "undo"), new RegExp(`${name} lost messages to a lower max_msgs`));
+        assert.match(
+          await stage.expect(0, "undo"),
+          new RegExp(`${name} lost messages .* because max_msgs was lowered`),
+        );
         assert.deepEqual(left(await reportOf("undo", name)), []);
         assert.deepEqual(
           [await stage.texts(name), (await stage.info(name)).config.max_msgs],

@@ -62,11 +62,11 @@ it("a restart only warns of a stream in memory, which an undo brings back, but i
   await stage.expect(0, "backup");
   await stage.servers[0]?.restart();
   const said = await stage.expect(0, "backup");
-  assert.match(said, /CACHE: it is in memory, and a restart has emptied it/);
+  assert.match(said, /CACHE: a server restart emptied this in-memory stream/);
   assert.doesNotMatch(said, /EMPTY|LOSS/);
   await stage.expect(0, "undo", "CACHE", "--yes");
   assert.deepEqual(await eventually(() => stage.texts("CACHE")), old);
-  assert.match(await stage.expect(0, "status"), /1 stream is safe/);
+  assert.match(await stage.expect(0, "status"), /1 stream is protected/);
   await stage.expect(0, "backup");
   await jsRequest(stage.nc, "STREAM.DELETE.CACHE");
   await stage.expect(16, "backup");
@@ -83,7 +83,7 @@ it("lists a memory stream that a restart has emptied, also after retention and u
   await stage.create("CACHE", { storage: "memory" });
   await stage.expect(0, "backup");
   await stage.expect(0, "forget", "--keep-last", "1");
-  assert.match(await stage.expect(0, "undo"), /CACHE is in memory, and a server restart emptied it/);
+  assert.match(await stage.expect(0, "undo"), /CACHE \(memory storage\) was emptied by a server restart/);
   await stage.expect(0, "undo", "CACHE", "--yes");
   assert.deepEqual(await stage.texts("CACHE"), old);
   assert.doesNotMatch(await stage.expect(0, "undo"), /CACHE/);
@@ -97,7 +97,7 @@ it("a restore of all streams creates one whose messages have all expired, with i
   await stage.expect(0, "backup");
   await jsRequest(stage.nc, "STREAM.DELETE.BRIEF");
   assert.match(await stage.expect(1, "restore", "latest", "BRIEF"), /--lift-max-age/);
-  assert.match(await stage.expect(0, "restore", "latest"), /max_age would remove 5 of 5/);
+  assert.match(await stage.expect(0, "restore", "latest"), /max_age will delete 5 of 5/);
   await jsRequest(stage.nc, "CONSUMER.INFO.BRIEF.work");
 });
 
@@ -116,7 +116,7 @@ it("a release counts although a backup that began before it ends after it", wide
 });
 
 it(
-  "before any agent, the status goes by the file's target, and knows that the drill of setup has failed",
+  "before any agent, the status goes by the file's target, and knows that the restore drill during setup failed",
   widens,
   async () => {
     await using stage = await UndoStage.start({ version: "2.15" });
@@ -128,14 +128,18 @@ it(
     const setup = ["setup", "--yes", "--server", stage.url, "-r", stage.path("own")];
     assert.notEqual((await run(setup, { RELIGHT_DRILL_SPACE: "1" })).code, 0);
     const status = await run(["status"]);
-    assert.deepEqual([status.code, /the drill of setup has failed/.test(status.stdout)], [3, true], status.stdout);
+    assert.deepEqual(
+      [status.code, /the restore drill during setup failed/.test(status.stdout)],
+      [3, true],
+      status.stdout,
+    );
     assert.equal((await run(["drill", "restore"])).code, 0);
     assert.equal((await run(["status"])).code, 0);
 
     await stage.expect(0, "backup");
     await writeFile(file, `server: ${stage.url}\nrepository: ${stage.path("repository")}\nlose at most: 5s\n`);
     await sleep(5_100);
-    assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /more than the allowed 5 s/);
+    assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /exceeds the RPO of 5 s/);
   },
 );
 

@@ -121,12 +121,16 @@ describe("restores that would fail or lose something are refused before anything
       const config = { ...(original.info.config as StreamConfig), max_age: secondNs, duplicate_window: secondNs };
       for (const kept of manifests) {
         if (!kept) await rm(join(directory, "relight.json"));
-        assertRefused(await restore(story, directory, { config }), "max-age", /40 of 40 messages at once: .* empty/);
+        assertRefused(
+          await restore(story, directory, { config }),
+          "max-age",
+          /40 of 40 messages .* leaving the stream empty/,
+        );
         assert.equal(await story.session.api.findStream("AGED"), undefined);
       }
       const result = await restore(story, directory, { config, liftMaxAge: true });
       assert.ok(result.status === "restored", JSON.stringify(result));
-      assert.ok(result.plan.changes.includes("max_age is lifted"));
+      assert.ok(result.plan.changes.includes("max_age: removed"));
       const restored = await readStream(story.nc, "AGED");
       assertSameStream(original, restored, { streamConfig: ["duplicate_window"] });
       await story.session.api.deleteStream("AGED");
@@ -182,7 +186,11 @@ describe("restores that would fail or lose something are refused before anything
     const { config } = before.info;
     const shorter = { ...config, max_age: 600 * secondNs } as StreamConfig;
     const result = await restore(v215, directory, { ifExists: "replace", config: shorter });
-    assertRefused(result, "config", /nats-server 2\.15\.\d+ refuses the configuration: duplicate_window is longer/);
+    assertRefused(
+      result,
+      "config",
+      /nats-server 2\.15\.\d+ would reject the configuration: duplicate_window is longer/,
+    );
     assertSameStream(before, await readStream(v215.nc, "BOUNDED"), { created: true });
     // Older servers allow subjects that newer ones reserve.
     // Only 2.9 takes such a stream.
@@ -191,7 +199,7 @@ describe("restores that would fail or lose something are refused before anything
     await publishAll(old.nc, [{ subject: "$JSC.thing", payload: "1" }]);
     const all = await backUp(old, "ALL");
     await old.session.api.deleteStream("ALL");
-    assertRefused(await restore(v215, all), "config", /server's API needs no_ack/);
+    assertRefused(await restore(v215, all), "config", /server's API requires no_ack/);
   });
 
   it("an archive of 2.15 is converted for an older server", async () => {
@@ -227,7 +235,7 @@ describe("restores that would fail or lose something are refused before anything
           cut: { select: { lastSequence: 20, firstSequence: 5 } },
         });
         assert.ok(cut.status === "restored", JSON.stringify(cut));
-        assert.match(cut.plan.changes.join("; "), /^14 of 29 messages are left out, as requested/);
+        assert.match(cut.plan.changes.join("; "), /^14 of 29 messages excluded, as requested/);
         const { state } = (await readStream(target.nc, "PART")).info;
         assert.deepEqual([state.messages, state.first_seq, state.last_seq], [15, 5, 20]);
         await target.session.api.deleteStream("PART");
@@ -248,7 +256,7 @@ describe("restores that would fail or lose something are refused before anything
       assert.ok(result.status === "restored", JSON.stringify(result));
       assert.deepEqual(result.plan.changes, [
         "renamed from KV_old to KV_new",
-        "subjects $KV.old.> become $KV.new.>, as the bucket's name is in them",
+        "subjects $KV.old.> are renamed to $KV.new.> to match the new bucket name",
       ]);
       assert.deepEqual((await target.session.api.streamInfo("KV_new")).config.subjects, ["$KV.new.>"]);
       await target.session.api.deleteStream("KV_new");
@@ -290,7 +298,7 @@ describe("restores that would fail or lose something are refused before anything
     await v210.session.api.deleteStream("LATER");
     const result = await restore(v210, directory);
     assert.ok(result.status === "restored", JSON.stringify(result));
-    assert.match(result.plan.changes.join("; "), /first_seq 1000 is left out, because .* would empty the stream/);
+    assert.match(result.plan.changes.join("; "), /first_seq: removed \(1000 would make .* empty the stream/);
     assertSameStream(original, await readStream(v210.nc, "LATER"), { streamConfig: ["first_seq"] });
     // Also after a restart.
     await restart(v210);
@@ -318,7 +326,7 @@ describe("restores that would fail or lose something are refused before anything
       dryRun: true,
     });
     assert.ok(planned?.status === "planned", JSON.stringify(planned));
-    assert.match(planned.plan.warnings.join("; "), /max_age would remove 30 of 42 messages at once; --lift-max-age/);
+    assert.match(planned.plan.warnings.join("; "), /max_age will delete 30 of 42 messages .*\. Pass --lift-max-age/);
     assert.equal(planned.plan.expected.atLeast, 12);
     assert.equal(await v215.session.api.findStream("AGEING"), undefined, "a dry run touches nothing");
     const result = await restore(v215, directory, { config });

@@ -65,8 +65,8 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
   }
 
   const saysUnfinished = async ({ name }: UndoScene): Promise<readonly boolean[]> => [
-    (await output("undo", ...flags)).includes(`${name} is in the middle of an undo or merge`),
-    (await output("status", ...flags.slice(0, 2))).includes(`${name}: an undo or merge that began`),
+    (await output("undo", ...flags)).includes(`${name} has an unfinished undo or merge`),
+    (await output("status", ...flags.slice(0, 2))).includes(`${name}: an undo or merge started at`),
   ];
 
   for (const step of testedCases<"block" | "delete">(["delete"], "block")) {
@@ -140,15 +140,15 @@ it("MG-30: other restores after a killed undo take neither the stream's subjects
   texts.push(...(await stage.publish("S.a", "new", 5)));
 
   await stage.kill(({ text }) => /STREAM\.UPDATE\.S .*_RELIGHT\.BLOCKED/s.test(text), "undo", "S", "--yes");
-  assert.match(await stage.expect(0, "restore", "latest", "S", "--as", "COPY"), /subjects are left out/);
+  assert.match(await stage.expect(0, "restore", "latest", "S", "--as", "COPY"), /subjects: removed/);
   await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
-  assert.match(await stage.expect(1, "restore", "latest", "S"), /Finish that first: relight undo S/);
+  assert.match(await stage.expect(1, "restore", "latest", "S"), /Finish the undo or merge first: relight undo S/);
   await removeTemporaryStreams(stage.nc);
-  assert.match(await stage.expect(1, "restore", "latest", "S", "--as", "OTHER"), /would take its subjects/);
+  assert.match(await stage.expect(1, "restore", "latest", "S", "--as", "OTHER"), /would take over its subjects/);
 
   await using standby = await LocalServer.start({ version: "2.14", name: "standby" });
   const failover = ["restore", "latest", "S", "--server", standby.url];
-  const warning = /has saved messages .* (--at \S+ --if-exists merge)/;
+  const warning = /saved messages .* (--at \S+ --if-exists merge)/;
   assert.match(await stage.expect(0, "restore", "latest", "S", "--if-exists", "replace", "--dry-run"), warning);
   const advice = warning.exec(await stage.expect(0, ...failover))?.[1]?.split(" ") ?? assert.fail("no warning");
   await stage.expect(0, ...failover, ...advice, "--yes", "--site", "alone", "--to-site", "standby");
