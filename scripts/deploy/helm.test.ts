@@ -220,7 +220,12 @@ describe("the Helm chart", { skip }, () => {
   it("makes the objects that are switched on, each with the common labels", () => {
     const on = { enabled: true };
     const page = "page: { Sign_In: users, behind proxy: https://a.example }";
-    const values = { networkPolicy: on, serviceMonitor: on, prometheusRule: on, ingress: { ...on, host: "a.example" } };
+    const values = {
+      networkPolicy: on,
+      serviceMonitor: on,
+      prometheusRule: { ...on, alarms: "named" },
+      ingress: { ...on, host: "a.example" },
+    };
     const resources = render({ ...values, configuration: inBucket + page, commonLabels: { team: 7 } });
     assert.deepEqual(
       [...new Set(resources.map(({ kind }) => kind))].sort(),

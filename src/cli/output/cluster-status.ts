@@ -19,6 +19,7 @@ import {
 } from "./cluster-stream-groups.ts";
 import type { Column } from "./fit-columns.ts";
 import { paint, terminalWidth } from "./print-text.ts";
+import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 import { wrapText } from "./wrap-text.ts";
@@ -73,7 +74,7 @@ export function renderClusterStatus(status: ClusterStatus, clusterState: Cluster
   const isSummary = !view.all && !view.explain && (advice !== null || (hasManyStreams && hasUnhealthyStreams));
   if (!isSummary) return shortIds(renderTables(status, clusterState, view));
   const summary = shortIds(renderSummary(status, clusterState, view));
-  return Number.isFinite(width) ? summary : wrapText(summary, pipedSummaryWidth);
+  return Number.isFinite(width) ? summary : wrapText(shownNames().inText(summary), pipedSummaryWidth);
 }
 
 function renderTables(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
