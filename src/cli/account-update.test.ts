@@ -34,7 +34,7 @@ describe("account restore --update-streams", () => {
       assert.equal((await session.api.streamInfo("A")).state.messages, 50);
       const more = await restore("--yes", "--replicas", "3");
       assert.equal(more.code, 1);
-      assert.match(more.stderr, /3 replicas, and this server is not in a cluster\n.*--replicas 1/);
+      assert.match(more.stderr, /3 replicas, but the server is not clustered\n.*--replicas 1/);
       const updated = await restore("--yes");
       assert.equal(updated.code, 0, updated.stderr);
       assert.match(updated.stdout, /updated {4}A \(10 messages\)[\s\S]*description: "of today" → none/);

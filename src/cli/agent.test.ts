@@ -70,7 +70,7 @@ describe("relight agent", () => {
 
     agent.configure([...settings, "every: 5m"]);
     agent.signal("SIGHUP");
-    await agent.says("trouble", /relight\.yaml:\d+:1: unknown key "every"; .*under "backup"/);
+    await agent.says("trouble", /relight\.yaml:\d+:1: unknown key "every"; .* under "backup"/);
     agent.configure(settings.with(2, `listen: ${new URL(hooks.url).port}`));
     const beforeTakenPort = agent.lines.length;
     agent.signal("SIGHUP");

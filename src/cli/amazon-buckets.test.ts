@@ -40,7 +40,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);
     s3.amazon.lifecycle = lifecycleRule("");
     s3.amazon.denied.add("s3:GetLifecycleConfiguration");
-    const rule = /the lifecycle rule "tidy up" deletes objects by their age/;
+    const rule = /the lifecycle rule "tidy up" expires objects by age/;
     assert.match((await story.run(0, "init --no-encryption")).stderr, new RegExp(`^warning: ${rule.source}`));
     const copy = `s3://${s3.bucket}/copy`;
     await story.run(0, `init --no-encryption -r ${copy} --s3-endpoint ${s3.endpoint}`);
@@ -48,7 +48,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     const copies = `copies: {far: {repository: "${copy}", s3 endpoint: "${s3.endpoint}", every: 8s}}`;
     await using agent = startAgent(story, s3, "verify: {every: 8s}", copies);
     for (const place of ["the repository", "the copy far"]) {
-      assert.match((await agent.says("alarm", new RegExp(`bucket of ${place} will delete`))).text, rule);
+      assert.match((await agent.says("alarm", new RegExp(`will delete all backups in ${place}`))).text, rule);
     }
 
     const checked = await runRelight(story.server.directory, [
@@ -58,14 +58,16 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       "--check",
     ]);
     assert.equal(checked.code, 0, checked.stdout + checked.stderr);
-    assert.equal(checked.stdout.match(/Limit the rule/g)?.length, 2, checked.stdout);
+    assert.equal(checked.stdout.match(/Remove the lifecycle rule/g)?.length, 2, checked.stdout);
 
     s3.amazon.lifecycle = lifecycleRule("other/");
-    await agent.says("alarm-ended", /bucket of the repository/);
-    await agent.says("alarm-ended", /bucket of the copy far/);
-    await agent.says("verification", /nothing is wrong/, agent.lines.length);
-    await agent.says("verification", /nothing is wrong/, agent.lines.length);
-    const unknown = agent.lines.filter(({ text }) => /it is unknown whether .* delete s3:..backups.nats/.test(text));
+    await agent.says("alarm-ended", /all backups in the repository/);
+    await agent.says("alarm-ended", /all backups in the copy far/);
+    await agent.says("verification", /no errors found/, agent.lines.length);
+    await agent.says("verification", /no errors found/, agent.lines.length);
+    const unknown = agent.lines.filter(({ text }) =>
+      /cannot check the lifecycle rules of s3:..backups.nats/.test(text),
+    );
     assert.equal(unknown.length, 1);
   });
 
@@ -81,18 +83,18 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.match(stdout, /^ok +backup: 1 stream/m);
     assert.match(stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
     assert.equal(stdout.match(/tidy up/g)?.length, 1, stdout);
-    assert.match((await story.run(1, "status")).stdout, /will delete all its backups.*"tidy up"/);
+    assert.match((await story.run(1, "status")).stdout, /will delete all backups.*"tidy up"/);
     assert.match((await story.run(0, "backup --quiet")).stderr, /^warning: the lifecycle rule "tidy up"/m);
 
     s3.amazon.lifecycle = lifecycleRule("other/");
     assert.equal((await story.run(0, "backup --quiet")).output, "");
-    assert.match((await story.run(0, "status")).stdout, /1 stream is safe/);
+    assert.match((await story.run(0, "status")).stdout, /1 stream is protected/);
     await story.run(0, setup);
 
     s3.amazon.lifecycle = lifecycleRule("");
     s3.objects.delete("nats/config");
     for (const { output } of [await story.run(10, "status"), await story.run(10, setup)]) {
-      assert.match(output, /still has snapshots, but its file config is gone.*"tidy up"/);
+      assert.match(output, /still contains snapshots, .* the config file is missing.*"tidy up"/);
       assert.doesNotMatch(output, /relight init/);
     }
   });
@@ -110,13 +112,13 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await story.run(14, "restore latest ORDERS --as BACK --salvage");
 
     // No verification has told this backup.
-    assert.match((await story.run(0, "backup")).stderr, /has archived 1 pack/);
+    assert.match((await story.run(0, "backup")).stderr, /1 pack in an archive storage tier/);
     await story.restores();
     const { output } = await story.run(14, "verify");
-    assert.match(output, new RegExp(`^ARCHIVED .*\n +needed by \\S+ORDERS\n +in snapshot ${first?.id}$`, "m"));
+    assert.match(output, new RegExp(`^ARCHIVED .*\n +used by \\S+ORDERS\n +in snapshot ${first?.id}$`, "m"));
     assert.doesNotMatch(output, /damaged/i);
-    assert.match((await story.run(0, "thaw latest")).stdout, /Nothing waits/);
-    assert.match((await story.follow(0, refused.output, "thaw")).stdout, /Began to thaw: 1 object/);
+    assert.match((await story.run(0, "thaw latest")).stdout, /Nothing to thaw/);
+    assert.match((await story.follow(0, refused.output, "thaw")).stdout, /Started thawing: 1 object/);
     s3.amazon.finishThaws();
     await story.run(0, "verify --read-data");
     await story.restores(first?.id);
@@ -179,7 +181,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     }
     s3.fault = () => undefined;
     const { stdout } = await story.run(1, "status");
-    assert.doesNotMatch(stdout, /damaged|is safe/i);
+    assert.doesNotMatch(stdout, /damaged|is protected/i);
     await story.run(0, "backup");
     assert.equal(largePacks(s3).length, 1);
   });
@@ -192,7 +194,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       s3.amazon.lockedDays = 1;
       await using story = await backedUp(s3);
       s3.amazon.denied.add("s3:PutObjectRetention");
-      assert.match((await story.run(3, "prune")).stderr, /were not renewed.*s3:PutObjectRetention/s);
+      assert.match((await story.run(3, "prune")).stderr, /failed to renew.*s3:PutObjectRetention/s);
 
       const file = story.server.path("credentials");
       const write = (id: string): void =>
@@ -200,11 +202,11 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       write("old");
       Object.assign(process.env, { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "dr" });
       await using agent = startAgent(story, s3);
-      await agent.says("alarm", /locks of the repository are not renewed/);
-      await agent.says("verification", /nothing is wrong/);
+      await agent.says("alarm", /failed to renew the object locks in the repository/);
+      await agent.says("verification", /no errors found/);
       for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
       assert.match(
-        (await agent.says("alarm", /restore only after a thaw/)).hint ?? "",
+        (await agent.says("alarm", /must be thawed before a restore/)).hint ?? "",
         /relight thaw --repository s3:/,
       );
       // The old key still works, so only the signal makes the agent read the file.
@@ -232,7 +234,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await story.restores();
     assert.ok(proxy.passed.length > before);
     const { stderr } = await story.run(14, "snapshots", { https_proxy: proxy.url.replace("p%40ss", "tangerine") });
-    assert.match(stderr, /the proxy 127.0.0.1:\d+ answers 407/);
+    assert.match(stderr, /proxy 127.0.0.1:\d+ returned HTTP 407/);
     assert.doesNotMatch(stderr, /tangerine/);
   });
 
@@ -254,14 +256,14 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       const [copy, flags] = [`s3://${s3.bucket}/copy`, "--s3-addressing virtual --s3-encryption AES256"];
       await story.run(0, `setup --yes ${flags} --copy-to ${copy} --agent-config ./own/relight.yaml`);
       const file = readFileSync(story.server.path("own/relight.yaml"), "utf8");
-      for (const key of [/s3 addressing: virtual/g, /s3 encryption: AES256/g]) assert.equal(file.match(key)?.length, 2);
+      for (const key of [/s3_addressing: virtual/g, /s3_encryption: AES256/g]) assert.equal(file.match(key)?.length, 2);
       await story.run(0, `backup -r s3://${s3.bucket}/nats --agent-config ./own/relight.yaml`);
       const target = `--to ${copy} --to-s3-endpoint ${endpoint} ${flags.replaceAll("--", "--to-")}`;
       await story.run(0, `copy ${flags} ${target}`, { RELIGHT_TO_PASSWORD: "secret" });
       Object.assign(story.variables, { RELIGHT_S3_ADDRESSING: "virtual", RELIGHT_S3_ENCRYPTION: "AES256" });
       await story.restores();
       const forgotten = await story.run(0, "restore latest ORDERS --as OTHER", { RELIGHT_S3_ENCRYPTION: "" });
-      assert.match(forgotten.stderr, /the restore is not recorded.*--s3-encryption/);
+      assert.match(forgotten.stderr, /record the restore.*--s3-encryption/);
     },
   );
 
@@ -276,7 +278,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.equal(proxy.passed.length, s3.requests.length);
     assert.match(
       (await story.run(14, "snapshots", { http_proxy: proxy.url.replace("ops", "x") })).stderr,
-      /answers 407/,
+      /returned HTTP 407/,
     );
   });
 });

@@ -165,10 +165,10 @@ describe("relight archive", () => {
     assert.deepEqual(
       objects.lines.map(({ name, problem }) => [name, problem ?? ""]),
       [
-        ["(four)", "these chunks have no description: the upload was not finished, or the description was deleted"],
-        ["torn", "only 1 of its 2 chunks exist"],
+        ["(four)", "orphaned chunks: the upload did not finish or the object metadata was deleted"],
+        ["torn", "expected 2 chunks but found 1"],
         ["whole", ""],
-        ["wrong", "its content does not match its digest"],
+        ["wrong", "digest mismatch"],
       ],
     );
     const verdict = await json("archive-verify", "verify", at("objects"));
@@ -282,7 +282,7 @@ describe("relight archive", () => {
       const args = ["edit", at("consumed"), at("x"), "--obfuscate", "--obfuscation-key", at(file)];
       for (const refused of [await run("lookup", at(file), "a"), await run(...args)]) {
         assert.notEqual(refused.code, 0);
-        assert.match(refused.stderr, /hint: Give the file that relight archive edit --obfuscate wrote/);
+        assert.match(refused.stderr, /hint: Specify .* that relight archive edit --obfuscate created/);
       }
     }
     const again = await json(

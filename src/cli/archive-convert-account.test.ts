@@ -90,7 +90,7 @@ describe("relight archive convert of an account's backup", () => {
     try {
       const text = await run("archive", "convert", at("all"), at("some"));
       assert.deepEqual([text.code, await readdir(at("some"))], [3, ["KV_users", "QUIET"]]);
-      assert.match(text.stderr, /relight: .*ORDERS.* bytes, but had/);
+      assert.match(text.stderr, /relight: .*ORDERS.* expected \d+ bytes but found/);
       assert.match(text.stdout, /\n2 of 3 streams converted, 1 FAILED\n$/);
       const json = await run("archive", "convert", at("all"), at("salvaged"), "--salvage", "--json");
       const lines = json.stdout
@@ -122,9 +122,9 @@ describe("relight archive convert of an account's backup", () => {
     await writeFile(join(half, "stream_KV_users.json"), "{}");
     const { code, stderr, stdout } = await run("archive", "convert", half, at("rest"));
     assert.deepEqual([code, (await readdir(at("rest"))).sort()], [3, ["KV_users", "ORDERS"]]);
-    assert.match(stderr, /stream_KV_users\.json: not a file of the configuration layout/);
+    assert.match(stderr, /stream_KV_users\.json: not a configuration backup file/);
     assert.match(stdout, /^✓ ORDERS: 297 messages, 1 consumer, v1/m);
     const renamed = await run("archive", "convert", at("all"), at("never"), "--rename", "X");
-    assert.deepEqual([renamed.code, /which --as cannot name/.test(renamed.stderr)], [2, true]);
+    assert.deepEqual([renamed.code, /--as requires a single stream/.test(renamed.stderr)], [2, true]);
   });
 });

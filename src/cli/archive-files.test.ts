@@ -76,7 +76,7 @@ describe("relight archive with paths other than a backup's directory", () => {
     ]) {
       const refused = await run(...args);
       assert.equal(refused.code, 13, args.join(" "));
-      assert.match(refused.stderr, /has no stream configuration\n {3}hint: .*backup\.json next to it/);
+      assert.match(refused.stderr, /no stream configuration found in .*\n {3}hint: .*backup\.json/);
     }
     assert.equal(existsSync(at("never")), false);
   });
@@ -86,7 +86,7 @@ describe("relight archive with paths other than a backup's directory", () => {
     assert.match(inside.stdout, /^Backup of Stream MIXED\n/);
     const refused = await run("verify", at("v2", "backup.json"));
     assert.equal(refused.code, 1);
-    assert.match(refused.stderr, /is neither a stream archive nor the \.tgz of a stream/);
+    assert.match(refused.stderr, /is not a stream archive or a \.tgz/);
   });
 
   it("lists the keys of a bucket up to --limit, from its archive and from a .tgz", async () => {
@@ -140,7 +140,7 @@ describe("relight archive with paths other than a backup's directory", () => {
     const cut = await run("edit", at("v1"), "--before", time, "--dry-run");
     const range = `sequences ${kept[0]?.sequence} to ${kept.at(-1)?.sequence}`;
     assert.ok(cut.stdout.includes(range), `${cut.stdout} has not ${range}`);
-    assert.match(cut.stdout, /; the stream continues after sequence \d+\n/);
+    assert.match(cut.stdout, /; the stream's last sequence is \d+\n/);
   });
 
   it("extract puts every stream of an account's backup into a store; one that fails does not stop the others", async () => {

@@ -45,9 +45,9 @@ it("reads and writes no stream where an auth callout has put the user, unless th
     (await jsRequest<{ streams: unknown }>(await site.connect(account), "STREAM.NAMES")).streams;
 
   const { stdout } = await relight(3, "backup", site.flags);
-  assert.match(stdout, /^FAILED +SHOP: .*its auth callout puts the user into the account GUESTS\n +The account has/m);
+  assert.match(stdout, /^FAILED +SHOP: .*auth callout assigned the user to account GUESTS\n +This account uses/m);
   assert.doesNotMatch(stdout, /SHOP\/CHAT|LOSS/);
-  assert.match((await relight(14, "check", site.flags)).stdout, /^FAILED +server: SHOP: its auth callout/m);
+  assert.match((await relight(14, "check", site.flags)).stdout, /^FAILED +server: SHOP: auth callout/m);
 
   await jsRequest(await site.connect("SHOP"), "STREAM.DELETE.PRIVATE");
   const ofOne = site.flags.filter((flag) => flag !== "--all-accounts");

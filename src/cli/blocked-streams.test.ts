@@ -61,12 +61,12 @@ it("every command names a stream that a killed restore has left blocked, and non
   // The repository alone cannot tell whether the restore is alive.
   assert.match(
     await relight(0, "status", ...repository),
-    /ORDERS has not ended yet.\nIf it was killed, .*relight undo/,
+    /ORDERS has not finished yet.\nIf the restore was interrupted, .*relight undo/,
   );
 
   await merge.kill();
   const status = await relight(3, "cluster", "status", ...connection);
-  assert.match(status, /1 stream: 1 blocked.*BLOCKED: it takes no messages.*one probe/s);
+  assert.match(status, /1 stream: 1 blocked.*BLOCKED: the stream rejects publishes.*1 probe/s);
   const doctor = await relight(3, "cluster", "doctor", "--once", ...connection);
   assert.match(doctor, /CRITICAL D19/);
   const backup = await relight(16, "backup", ...connection, ...repository);
@@ -115,7 +115,7 @@ it("the agent raises its alarm within seconds of the kill, long before its next 
     ...settings,
     "drill: {every: never}",
   ]);
-  const { text: page } = await agent.says("page");
+  const page = await agent.webUrl();
   await using merge = await beginMerge(story);
   // Two looks would be enough for the alarm of a killed restore.
   let questions = 0;
@@ -129,13 +129,13 @@ it("the agent raises its alarm within seconds of the kill, long before its next 
 
   await merge.kill();
   const killedAt = Date.now();
-  const { time, hint = "" } = await agent.says("alarm", /ORDERS: .* has not ended/);
+  const { time, hint = "" } = await agent.says("alarm", /ORDERS: .* did not finish/);
   assert.ok(Date.parse(time) - killedAt < 60_000, "the notice in the repository lasts three minutes");
   await eventually(async () => {
-    const overview = await fetch(new URL("api/overview", /http\S+/.exec(page)?.[0]));
+    const overview = await fetch(new URL("api/overview", page));
     assert.match(
       await overview.text(),
-      /its restore has not ended.*relight undo|relight undo.*its restore has not ended/,
+      /blocked by an unfinished restore.*relight undo|relight undo.*blocked by an unfinished restore/,
     );
   });
   const finished = await pasteIntoShell(directory, `${commandsIn(hint)[0]} --yes`, {});

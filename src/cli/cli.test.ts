@@ -164,7 +164,7 @@ describe("the command line, as a user starts it", () => {
     it("has data on stdout, messages on stderr, and no escape codes without a terminal", async () => {
       const ended = await onServer("stream", "backup", "ORDERS", join(home, "orders"));
       assert.equal(ended.code, 0, ended.stderr);
-      assert.match(ended.stderr, /^Starting backup of Stream "ORDERS" with 500 messages/);
+      assert.match(ended.stderr, /^Backing up stream "ORDERS" \(500 messages/);
       assert.match(ended.stdout, /^Received .*\nProven: 500 messages, sequences 1 to 500/);
       assert.ok(!`${ended.stdout}${ended.stderr}`.includes(ansiEscape));
       assert.ok(!`${ended.stdout}${ended.stderr}`.includes("█"));

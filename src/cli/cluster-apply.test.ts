@@ -68,11 +68,11 @@ describe("relight cluster apply", () => {
     const apply = (): Promise<RelightRun> => scene.run("apply", "--yes", "--json");
     const [mute, ...two] = await Promise.all([scene.run("apply"), apply(), apply()]);
     assert.equal(mute.code, 2, mute.stderr);
-    assert.match(mute.stderr, /no terminal to ask on/);
+    assert.match(mute.stderr, /stdin is not a terminal/);
     // Only one recovery can run at a time.
     const [healthy = assert.fail(), locked = assert.fail()] = two.sort((a, b) => (a.code ?? 0) - (b.code ?? 0));
     assert.equal(locked.code, 11, locked.stderr);
-    assert.match(locked.stderr, /another run of Relight \(process \d+\) is using this cluster's recovery/);
+    assert.match(locked.stderr, /recovery.* is locked by another Relight process \(PID \d+\)/);
     assert.equal(healthy.code, 0, healthy.stderr + healthy.stdout);
     assert.deepEqual([scene.outcome(healthy).status, scene.outcome(healthy).steps], ["whole", []]);
 
@@ -88,9 +88,9 @@ describe("relight cluster apply", () => {
     assert.equal(blocked.code, 3, blocked.stderr + blocked.stdout);
     assert.match(
       blocked.stdout,
-      /every replica would be lost: APP\/ONE.*\nSee what to do next: relight cluster plan --gone n\d --system-user/s,
+      /all replicas would be lost\. APP\/ONE.*\nShow the remaining steps: relight cluster plan --gone n\d --system-user/s,
     );
-    assert.match(blocked.stdout, /^LEFT {2}Nothing was done; /m);
+    assert.match(blocked.stdout, /^LEFT {2}No steps were completed\. /m);
     assert.deepEqual(await scene.members(), ["n1", "n2", "n3", "n4"]);
 
     assert.equal(planned.code, 0, planned.stdout);
@@ -102,8 +102,8 @@ describe("relight cluster apply", () => {
     writeFileSync(archive, bytes);
     const rotten = await scene.run("apply", ...words, "--backups", on.at("rotten"), "--yes");
     assert.equal(rotten.code, 3, rotten.stderr + rotten.stdout);
-    assert.match(rotten.stdout, /^LEFT {2}Nothing was done; /m);
-    assert.match(rotten.stdout, /not counted as a backup: .*stream\.arc\.s2 .*its SHA-256 differs/);
+    assert.match(rotten.stdout, /^LEFT {2}No steps were completed\. /m);
+    assert.match(rotten.stdout, /backup: .*SHA-256 checksum mismatch: .*stream\.arc\.s2 /);
     assert.deepEqual(await scene.members(), ["n1", "n2", "n3", "n4"]);
 
     writeFileSync(on.at("plan.json"), planned.stdout);
@@ -140,7 +140,7 @@ describe("relight cluster apply", () => {
     assert.equal(misfit.code, 3, misfit.stderr + misfit.stdout);
     assert.match(
       misfit.stdout,
-      /restore:APP\/ONE is not in the given plan\n +The cluster has changed since: make a new plan\./,
+      /restore:APP\/ONE is not in the plan file\n +The cluster has changed .*Create a new plan\./,
     );
     assert.deepEqual(await on.session.api.streamNames(), ["ORDERS"]);
   });
@@ -166,7 +166,7 @@ describe("relight cluster apply", () => {
       const first = scene.outcome(blocked);
       assert.equal(first.status, "left");
       assert.ok(
-        first.left.some(({ text }) => /every replica would be lost/.test(text)),
+        first.left.some(({ text }) => /all replicas would be lost/.test(text)),
         JSON.stringify(first.left),
       );
       // The lost stream blocks only the removal of its own server.
@@ -178,7 +178,7 @@ describe("relight cluster apply", () => {
       const outcome = scene.outcome(released);
       const gaps = outcome.lossReport.inNoBackup.map(({ stream, hasNoBackup }) => [stream, hasNoBackup]);
       assert.deepEqual(gaps, [["ONE", true]]);
-      assert.doesNotMatch(outcome.summary, /whole/);
+      assert.doesNotMatch(outcome.summary, /healthy/);
       assert.equal(done(outcome).at(-1), "scale-up:APP/ORDERS done", JSON.stringify(done(outcome)));
       assert.deepEqual(
         await scene.members(),

@@ -55,9 +55,9 @@ describe("relight cluster", () => {
     // Followers of a new stream can be behind for a moment; then it looks again.
     const { code, stdout, stderr } = await run(...asSystem);
     assert.equal(code, 0, stderr + stdout);
-    assert.match(stdout, /^ok {4}Cluster relight, 2 streams: 2 healthy\nok {4}Meta group: n\d leads; 3 of 3 members/);
+    assert.match(stdout, /^ok {4}Cluster relight, 2 streams: 2 healthy\nok {4}Meta group: leader n\d, 3 of 3 members/);
     assert.match(stdout, /^ok +ORDERS +R3 +n\d +0 +0 +3 replicas, all current$/m);
-    assert.match(stdout, new RegExp(`^ok +ONE +R1 +${victim} +0 +0 +one replica, on ${victim}$`, "m"));
+    assert.match(stdout, new RegExp(`^ok +ONE +R1 +${victim} +0 +0 +1 replica on ${victim}$`, "m"));
     const json = await run(...asSystem, "--once", "--json");
     assert.equal(json.code, 0);
     assert.equal(parse(json).light, "green");
@@ -66,19 +66,16 @@ describe("relight cluster", () => {
   it("says what it cannot see without the system account", async () => {
     const { code, stdout } = await run();
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /^\? {5}Meta group: not seen$/m);
-    assert.match(
-      stdout,
-      /^Not seen: servers, meta group.*To see it, give a credential of the system account: --system/m,
-    );
+    assert.match(stdout, /^\? {5}Meta group: unknown$/m);
+    assert.match(stdout, /^Not checked: servers, meta group.*Pass system account credentials with --system/m);
     parse(await run("--json"));
   });
 
   it("doctor: names the stream with one replica, and the checks that it left out", async () => {
     const { code, stdout } = await doctor(...asSystem, "--once");
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /^INFO D1: .*one copy[^\n]*\n {4}APP > ONE\n {2}Hint: /m);
-    assert.match(stdout, /^Not checked: D9 replicas that differ[^\n]*: needs two probes/m);
+    assert.match(stdout, /^INFO D1: .*a single replica[^\n]*\n {4}APP > ONE\n {2}Hint: /m);
+    assert.match(stdout, /^Skipped \(requires two probes\): D9 /m);
     const blind = await doctor("--once", "--json");
     assert.equal(blind.code, 0);
     const document = JSON.parse(blind.stdout) as { readonly findings: readonly { readonly id: string }[] };
@@ -92,7 +89,7 @@ describe("relight cluster", () => {
   it("refuses a wrong system user, and one without a password", async () => {
     const wrong = await run("--system-user", "sys", "--system-password", "wrong");
     assert.equal(wrong.code, 14);
-    assert.match(wrong.stderr, /system account's user is refused/);
+    assert.match(wrong.stderr, /system account user: authentication failed/);
     assert.match(wrong.stderr, /hint: Check --system-creds/);
     assert.equal((await run("--system-user", "sys")).code, 2);
   });
@@ -103,16 +100,13 @@ describe("relight cluster", () => {
     assert.deepEqual([code, brief.code], [3, 3]);
     const shown = wrapText(brief.stderr + brief.stdout, 80).split("\n");
     assert.ok(shown.flatMap((line) => breakLine(line, 80)).length <= 24, brief.stdout);
-    assert.match(stderr, /looking again in \d+ s/);
-    assert.match(stdout, /^FAIL {2}Cluster relight, 2 streams: 1 gone, 1 short of a replica$/m);
-    assert.match(
-      stdout,
-      new RegExp(`^FAIL +${victim} +does not answer; the cluster does not call it offline yet`, "m"),
-    );
-    assert.match(stdout, new RegExp(`^FAIL +ONE .*GONE: it was on ${victim}, which does not answer`, "m"));
-    assert.match(stdout, new RegExp(`^WARN +ORDERS +R3 .*${victim} is down, one more loss stops it`, "m"));
+    assert.match(stderr, /Checking again in \d+ s/);
+    assert.match(stdout, /^FAIL {2}Cluster relight, 2 streams: 1 missing, 1 under-replicated$/m);
+    assert.match(stdout, new RegExp(`^FAIL +${victim} +unreachable.*; not yet marked offline`, "m"));
+    assert.match(stdout, new RegExp(`^FAIL +ONE .*GONE: stored only on unreachable server ${victim}`, "m"));
+    assert.match(stdout, new RegExp(`^WARN +ORDERS +R3 .*${victim} is down \\(no fault tolerance left\\)`, "m"));
     for (const text of [stdout, brief.stdout]) {
-      assert.match(text, /Keep its disk: it may have the only good copy of APP\/ONE/);
+      assert.match(text, /Do not wipe n\d: it may have the only intact copy of APP\/ONE/);
       assert.match(text, /^ +relight cluster status --system-user sys --system-password \.\.\. --server /m);
     }
     const json = await run(...asSystem, "--once", "--json");

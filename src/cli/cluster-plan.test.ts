@@ -90,8 +90,8 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
         runRelight(home, ["--server", url, "cluster", "plan"]),
       ]);
       assert.equal(json.code, 0, json.stderr + json.stdout);
-      assert.match(json.stderr, /looking again in \d+ s/i);
-      assert.match(json.stderr, /remembered from now on, in .*ledger$/m);
+      assert.match(json.stderr, /again in \d+ s/);
+      assert.match(json.stderr, /created cluster ledger .*ledger$/m);
       const plan = parse(json);
       assert.deepEqual([plan.outlook, plan.complete, plan.steps], ["whole", true, []]);
       const { streams } = JSON.parse(readFileSync(at("ledger"), "utf8")) as Ledger;
@@ -105,15 +105,15 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       // The default is the cluster's own ledger.
       assert.equal(text.code, 0, text.stderr);
       assert.match(text.stdout, /^ok {2}Nothing to do\.$/m);
-      assert.match(text.stdout, /^Nothing was changed\.$/m);
+      assert.match(text.stdout, /^No changes were made\.$/m);
       const own = at(join(".local", "state", "relight", "clusters", "relight.json"));
-      assert.equal(/^Remembered in (.*)\.$/m.exec(text.stdout)?.[1], own);
+      assert.equal(/^Cluster ledger: (.*)$/m.exec(text.stdout)?.[1], own);
       assert.deepEqual((JSON.parse(readFileSync(own, "utf8")) as Ledger).streams.length, 2);
-      assert.match(none.stdout, /^Note: Without a ledger/m);
-      assert.doesNotMatch(none.stdout, /Remembered/);
+      assert.match(none.stdout, /^Note: No cluster ledger is available/m);
+      assert.doesNotMatch(none.stdout, /^Cluster ledger:/m);
       // Without the system account nothing can be planned.
       assert.equal(blind.code, 3, blind.stderr);
-      assert.match(blind.stdout, /^HOLD {2}Nothing may be done: Relight cannot see the servers' own answers/);
+      assert.match(blind.stdout, /^HOLD {2}It is not safe to make changes: the servers could not be queried/);
     });
 
     it("uses what earlier commands remembered", async () => {
@@ -124,7 +124,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       ]);
       assert.equal(named.code, 0, named.stderr);
       assert.equal((JSON.parse(readFileSync(at("of-status"), "utf8")) as Ledger).streams.length, 2);
-      assert.doesNotMatch(own.stderr, /remembered/);
+      assert.doesNotMatch(own.stderr, /created cluster ledger/);
     });
 
     it("refuses an unknown server, a wrong ledger and a missing backup before it waits", async () => {
@@ -135,14 +135,14 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
         run("--backups", at("nothing")),
       ]);
       assert.equal(unknown.code, 2, unknown.stderr);
-      assert.match(unknown.stderr, /no server n7 is known in this cluster/);
+      assert.match(unknown.stderr, /server n7 not found in this cluster/);
       assert.match(unknown.stderr, /Known servers: n1, n2 and n3\./);
       assert.equal(JSON.parse(unknown.stdout).error.code, "USAGE");
       assert.equal(other.code, 2);
       assert.match(other.stderr, /not a cluster ledger/);
       assert.match(none.stderr, /does not exist/);
       assert.equal(existsSync(at("nothing")), false);
-      for (const { stderr } of [unknown, other, none]) assert.doesNotMatch(stderr, /Looking again/);
+      for (const { stderr } of [unknown, other, none]) assert.doesNotMatch(stderr, /again in \d+ s/);
     });
 
     it("with a dead node: waits first, and is blocked by an R1 stream until a backup has it", async () => {
@@ -161,18 +161,18 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
         run(...gone, "--explain", "--ledger", ledger("l6"), "--backups", at("cut")),
       ]);
       assert.equal(wait.code, 0, wait.stdout);
-      assert.match(wait.stdout, /^WAITING {2}Relight can only wait\.$/m);
+      assert.match(wait.stdout, /^WAITING {2}Waiting for the cluster\. No step can run yet\.$/m);
       // The wait for a slow election can come first.
       assert.match(
         wait.stdout,
         new RegExp(`^[12]\\. WAITING {2}wait ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
       );
-      assert.match(wait.stdout, /^ +Risk: +until then these do not work: APP\/ONE$/m);
-      assert.match(wait.stdout, /^This is a plan only: nothing was done\.$.*^What to do:\n.*Start n\d again/ms);
+      assert.match(wait.stdout, /^ +Risk: +these streams are unavailable while waiting: APP\/ONE$/m);
+      assert.match(wait.stdout, /^This is only a plan\. No changes were made\.$.*^Next steps:\n.*Restart n\d/ms);
 
       assert.equal(spare.code, 3);
       // On a busy machine the meta group may still be at work, and waiting for it comes first.
-      assert.match(spare.stdout, /^[12]\. READY {2}add-node .*, for a person$/m);
+      assert.match(spare.stdout, /^[12]\. READY {2}add-node .* \(manual\)$/m);
       assert.match(spare.stdout, /--without-spare/);
 
       assert.equal(uncovered.code, 3);
@@ -195,12 +195,12 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
 
       // A manifest does not count when its archive differs from it.
       assert.equal(cut.code, 3, cut.stdout);
-      assert.match(cut.stdout, /^Note: Not counted as a backup: .*ONE.*has 10 bytes/m);
+      assert.match(cut.stdout, /^Note: Skipped backup: .*ONE.*but found 10\b/m);
       assert.match(cut.stdout, /^ +Blocked: .*\[r1-uncovered\]$/m);
-      assert.match(cut.stdout, /^Left for a person to decide or repair:\n {2}step \d+, peer-remove /m);
+      assert.match(cut.stdout, /^Action required:\n {2}step \d+, peer-remove /m);
       assert.match(
         cut.stdout,
-        /--backups <dir> +restore from this backup\n +--allow-loss ACCOUNT\/STREAM +accept the loss/,
+        /--backups <dir> +restore from a backup directory\n +--allow-loss ACCOUNT\/STREAM +accept the data loss/,
       );
     });
   });
@@ -215,7 +215,7 @@ describe("relight cluster plan and apply on a standalone server", () => {
     for (const command of [["plan"], ["apply", "--dry-run"], ["apply", "--yes"]]) {
       const { code, stderr } = await runRelight(home, ["--server", server.url, "cluster", ...command, ...asSystem]);
       assert.equal(code, 2, stderr);
-      assert.match(stderr, /belongs to no cluster/);
+      assert.match(stderr, /not part of a cluster/);
     }
   });
 });

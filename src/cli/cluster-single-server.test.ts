@@ -22,9 +22,9 @@ describe("relight cluster on a single server", () => {
           const run = (...words: string[]) => runRelight(home, ["--server", server.url, "cluster", ...words, ...flags]);
           const [status, doctor, verify] = await Promise.all([run("status"), run("doctor", "--once"), run("verify")]);
           assert.equal(status.code, 0, status.stdout);
-          assert.match(status.stdout, /^ok {4}Meta group: none, this is a standalone server$/m);
+          assert.match(status.stdout, /^ok {4}Meta group: none \(standalone server\)$/m);
           assert.equal(doctor.code, 0, doctor.stdout);
-          assert.match(doctor.stdout, /^INFO D1: These streams are in the memory/m);
+          assert.match(doctor.stdout, /^INFO D1: Some single-replica streams use memory storage/m);
           assert.equal(verify.code, 0, verify.stdout);
           // A single replica cannot differ from others.
           assert.equal(verify.stderr, "");

@@ -47,10 +47,10 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     assert.equal(code, 3, stderr + stdout);
     assert.match(
       stdout,
-      /^ok {7}APP > ORDERS, 2,500 messages \(1 to 2,500\) read in [\d.]+ s: 3 replicas hold the same messages$/m,
+      /^ok {7}APP > ORDERS, 2,500 messages \(sequences 1 to 2,500\) read in [\d.]+ s: messages match on all 3 replicas$/m,
     );
-    assert.match(stdout, /^\? {8}APP > ONE: only one copy exists, .*relight stream backup ONE <dir>/m);
-    assert.match(stdout, /^1 stream not proven, 1 stream proven\.$/m);
+    assert.match(stdout, /^\? {8}APP > ONE: skipped, .*relight stream backup <stream> <dir>/m);
+    assert.match(stdout, /^1 stream not verified, 1 stream verified\.$/m);
   });
 
   it("refuses --sample and --rate without --deep, and unknown streams", async () => {
@@ -79,18 +79,18 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     assert.equal(refused.code, 3);
     assert.match(
       refused.stdout,
-      /^REFUSED .*one replica, so no other can lead\.\n[\s\S]*relight stream cluster move ONE --from n\d$/m,
+      /^REFUSED .*single-replica stream\.\n[\s\S]*relight stream cluster move ONE --from n\d$/m,
     );
   });
 
   it("does not ask without a terminal, and accepts --force only with the right name", async () => {
     const unasked = await run("stream", "cluster", "peer-remove", "ORDERS", "n1", ...asSystem);
     assert.equal(unasked.code, 2);
-    assert.match(unasked.stderr, /no terminal to ask on\n {3}hint: .*--dry-run/);
+    assert.match(unasked.stderr, /stdin is not a terminal\n {3}hint: .*--dry-run/);
     assert.equal((await run("server", "raft", "peer-remove", "n1", "--force", "n2", ...asSystem)).code, 2);
     const blind = await run("server", "raft", "peer-remove", "n1", "--yes");
     assert.equal(blind.code, 2);
-    assert.match(blind.stderr, /only the system account may remove a server/);
+    assert.match(blind.stderr, /removing a server requires system account credentials/);
     const json = await run("server", "raft", "peer-remove", "n1", "--yes", "--json", ...asSystem);
     assert.equal(json.code, 3, json.stderr);
     schemas.check("cluster-change", JSON.parse(json.stdout));
@@ -110,9 +110,9 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     schemas.check("cluster-verify", JSON.parse(counted.stdout));
     const { code, stdout } = await run("cluster", "verify", "--deep", "--stream", "ORDERS", ...asSystem);
     assert.equal(code, 13, stdout);
-    assert.match(stdout, new RegExp(`^ {2}DAMAGED {2}${damaged} {2}counts 2,500 messages, delivers [\\d,]+$`, "m"));
-    assert.match(stdout, /^ +cannot be read: (?:sequence|[\d,]+ messages, sequences) 1,[0-4]\d{2}/m);
-    assert.match(stdout, new RegExp(`^ {2}2\\. Stop the nats-server of ${damaged}, and only that one\\.$`, "m"));
+    assert.match(stdout, new RegExp(`^ {2}DAMAGED {2}${damaged} {2}2,500 messages reported, [\\d,]+ read$`, "m"));
+    assert.match(stdout, /^ +unreadable: (?:sequence|[\d,]+ messages, sequences) 1,[0-4]\d{2}/m);
+    assert.match(stdout, new RegExp(`^ {2}2\\. Stop nats-server on ${damaged} only\\.$`, "m"));
     assert.equal(await consumersLeft(), 0);
     const json = await run("cluster", "verify", "--deep", "--stream", "ORDERS", "--json", ...asSystem);
     schemas.check("cluster-verify", JSON.parse(json.stdout));

@@ -56,9 +56,9 @@ describe("commands with RELIGHT_CONFIG", () => {
     await purgeStream(sessions.SHOP.api.connection, "ORDERS");
     const unclear = await run("both.yaml", "relight undo ORDERS --yes");
     assert.equal(unclear.code, 2);
-    assert.match(unclear.stderr, /Name one of them: APP\/ORDERS or SHOP\/ORDERS/);
+    assert.match(unclear.stderr, /Specify the account: APP\/ORDERS or SHOP\/ORDERS/);
     const foreign = await run("one.yaml", "relight undo SHOP/ORDERS --yes --json", { SECRET: "secret" });
-    assert.match(JSON.stringify(summaryOf(foreign)), /connects to account APP, and not to SHOP/);
+    assert.match(JSON.stringify(summaryOf(foreign)), /credentials for account APP, but not for SHOP/);
 
     await sessions.SHOP.api.deleteStream("ONLY_SHOP");
     const undone = await run("both.yaml", "relight undo SHOP/ORDERS --yes && relight undo ONLY_SHOP --yes");
@@ -118,6 +118,6 @@ it("--all-accounts refuses a user on other servers than those of the system acco
     ]);
   const mixed = await backUp("two.json");
   assert.notEqual(mixed.code, 0);
-  assert.match(mixed.stdout + mixed.stderr, /on server one, which the system account on two does not know/);
+  assert.match(mixed.stdout + mixed.stderr, /server one, which is not visible to the system account on two/);
   assert.match((await backUp("one.json")).stdout, /ORDERS/);
 });
