@@ -53,7 +53,7 @@ describe("relight agent --check", () => {
     writeFileSync(file, [`server: ${strict.url}`, ...lines].join("\n"));
     const { stdout } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
     assert.match(stdout, /FAILED {2}stream names: no stream matches PAYMNTS\n/);
-    assert.match(stdout, /FAILED {2}alarm subject: the user lacks permission to publish to "alarms"/);
+    assert.match(stdout, /FAILED {2}alarm subject: permission denied: the user cannot publish to "alarms"/);
   });
 
   it("makes the checks of relight check, for the streams that the file covers", async () => {

@@ -210,7 +210,7 @@ describe("relight archive", () => {
     assert.equal((await json("archive-edit", "convert", at("v1"), at("MIXED.tgz"), "--to", "tgz")).code, 0);
     assert.match((await run("info", at("MIXED.tgz"))).stdout, /Messages: 53/);
     const bucket = await json("archive-edit", "convert", at("kv"), at("kv2"), "--rename", "KV_NEW");
-    assert.match(JSON.stringify(bucket.lines[0]?.notes), /\$KV\.BUCKET\.> become \$KV\.NEW\.>/);
+    assert.match(JSON.stringify(bucket.lines[0]?.notes), /\$KV\.BUCKET\.> are renamed to \$KV\.NEW\.>/);
     assert.ok(readMessages(archiveIn(at("kv2"))).every(({ subject }) => subject.startsWith("$KV.NEW.")));
     for (const name of ["as-v1", "back", "part", "kv2", "MIXED.tgz"]) rmSync(at(name), { recursive: true });
   });
@@ -276,7 +276,7 @@ describe("relight archive", () => {
       assert.ok(!readFileSync(at("hidden", file)).includes("CONSUMED"), file);
     const back = await run("lookup", at("hidden.keys.json"), hidden[0]?.subject as string, summary.stream as string);
     assert.equal(back.stdout, `${hidden[0]?.subject}: ${secret[0]?.subject}\n${summary.stream}: CONSUMED\n`);
-    assert.match((await run("lookup", at("hidden.keys.json"), "nobody")).stderr, /not in .*hidden\.keys\.json: nobody/);
+    assert.match((await run("lookup", at("hidden.keys.json"), "nobody")).stderr, /not found in .*hidden\.keys\.json: nobody/);
     writeFileSync(at("wrong.json"), "{}");
     for (const file of ["none.json", "wrong.json"]) {
       const args = ["edit", at("consumed"), at("x"), "--obfuscate", "--obfuscation-key", at(file)];

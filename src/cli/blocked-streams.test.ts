@@ -103,7 +103,7 @@ it("the notice of a killed undo ends with its cancellation, so that backups take
   await merge.kill();
   const { directory, server } = story.server;
   const run = await runRelight(directory, ["undo", "ORDERS", "--cancel", "-s", server.url, "-r", story.store.address]);
-  assert.match(run.stdout, /cancelled/);
+  assert.match(run.stdout, /Cancelled/);
   assert.deepEqual(await listReports(story.repository, "restore-under-way"), []);
 });
 
@@ -129,13 +129,13 @@ it("the agent raises its alarm within seconds of the kill, long before its next 
 
   await merge.kill();
   const killedAt = Date.now();
-  const { time, hint = "" } = await agent.says("alarm", /ORDERS: .* did not finish/);
+  const { time, hint = "" } = await agent.says("alarm", /ORDERS.*(?:unfinished restore|did not finish)/);
   assert.ok(Date.parse(time) - killedAt < 60_000, "the notice in the repository lasts three minutes");
   await eventually(async () => {
     const overview = await fetch(new URL("api/overview", page));
     assert.match(
       await overview.text(),
-      /blocked by an unfinished restore.*relight undo|relight undo.*blocked by an unfinished restore/,
+      /restore unfinished.*relight undo|relight undo.*restore unfinished/,
     );
   });
   const finished = await pasteIntoShell(directory, `${commandsIn(hint)[0]} --yes`, {});

@@ -101,9 +101,9 @@ describe("relight cluster", () => {
     const shown = wrapText(brief.stderr + brief.stdout, 80).split("\n");
     assert.ok(shown.flatMap((line) => breakLine(line, 80)).length <= 24, brief.stdout);
     assert.match(stderr, /Checking again in \d+ s/);
-    assert.match(stdout, /^FAIL {2}Cluster relight, 2 streams: 1 missing, 1 under-replicated$/m);
+    assert.match(stdout, /^FAIL {2}Cluster relight, 2 streams: 1 unavailable, 1 degraded$/m);
     assert.match(stdout, new RegExp(`^FAIL +${victim} +unreachable.*; not yet marked offline`, "m"));
-    assert.match(stdout, new RegExp(`^FAIL +ONE .*GONE: stored only on unreachable server ${victim}`, "m"));
+    assert.match(stdout, new RegExp(`^FAIL +ONE .*UNAVAILABLE: stored only on unreachable server ${victim}`, "m"));
     assert.match(stdout, new RegExp(`^WARN +ORDERS +R3 .*${victim} is down \\(no fault tolerance left\\)`, "m"));
     for (const text of [stdout, brief.stdout]) {
       assert.match(text, /Do not wipe n\d: it may have the only intact copy of APP\/ONE/);
