@@ -101,7 +101,7 @@ describe("a marked secret in every place that takes one", () => {
         `  webhook: {url: "${hooks.url}/plain", token: $MARKED, headers: {X-Key: ${mark}}}`,
       ]);
       for (const text of [/AUDIT/, /off-site copy near/, /off-site copy far/]) await agent.says("alarm", text);
-      await agent.says("trouble", /Slack 2 .* status 404/);
+      await agent.says("trouble", /Slack 2 .* HTTP 404/);
       await eventually(() =>
         assert.ok(hooks.calls.some(({ path, body }) => path === "/plain" && /copy far/.test(body))),
       );

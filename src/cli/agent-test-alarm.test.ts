@@ -79,7 +79,7 @@ describe("relight agent test-alarm", () => {
     const alarms = { webhook: paths.map((path) => ({ url: `${hooks.url}/${path}`, token: "abc" })) };
     const { code, stdout } = await agent({ alarms }, "test-alarm");
     assert.equal(code, 3);
-    assert.deepEqual(stdout.match(/(?<=^FAILED.*status )\d+|^ok/gm), [...paths.slice(0, 6), "ok", "ok"]);
+    assert.deepEqual(stdout.match(/(?<=^FAILED.*HTTP )\d+|^ok/gm), [...paths.slice(0, 6), "ok", "ok"]);
     const arrived = [...hooks.calls, ...other.calls].map(({ headers, body }) => [
       headers.authorization,
       /test/.test(body),
@@ -101,7 +101,7 @@ it("relight agent --check refuses redirects and addresses that are gone, passes 
   const at = (...paths: readonly string[]): readonly string[] => paths.map((path) => `${hooks.url}/${path}`);
   const alarms = { slack: at("400", "302"), alertmanager: at("good", "301"), webhook: at("good", "404", "302") };
   const { stdout } = await agent({ alarms, heartbeat: at("410")[0], listen: "127.0.0.1:0" }, "--check");
-  assert.deepEqual(stdout.match(/^\w+(?= +(?:alarms|heartbeat))/gm), [
+  assert.deepEqual(stdout.match(/^\w+(?= +(?:notification channel|heartbeat))/gm), [
     "ok",
     "FAILED",
     "ok",

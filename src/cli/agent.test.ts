@@ -45,7 +45,7 @@ describe("relight agent", () => {
     await story.publish("ORDERS", 3);
     agent.signal("SIGCONT");
     await agent.says("alarm", /ORDERS: the last sequence dropped from 25 to 3\b/);
-    await agent.says("trouble", /failed to notify Slack .*: status 500/);
+    await agent.says("trouble", /failed to notify Slack .*: HTTP 500/);
     hooks.status = 200;
     const toldAt = (to: string): number =>
       hooks.calls.filter(({ path, body }) => path === to && /dropped from 25 to 3\b/.test(body)).length;

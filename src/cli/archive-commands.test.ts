@@ -276,7 +276,10 @@ describe("relight archive", () => {
       assert.ok(!readFileSync(at("hidden", file)).includes("CONSUMED"), file);
     const back = await run("lookup", at("hidden.keys.json"), hidden[0]?.subject as string, summary.stream as string);
     assert.equal(back.stdout, `${hidden[0]?.subject}: ${secret[0]?.subject}\n${summary.stream}: CONSUMED\n`);
-    assert.match((await run("lookup", at("hidden.keys.json"), "nobody")).stderr, /not found in .*hidden\.keys\.json: nobody/);
+    assert.match(
+      (await run("lookup", at("hidden.keys.json"), "nobody")).stderr,
+      /not found in .*hidden\.keys\.json: nobody/,
+    );
     writeFileSync(at("wrong.json"), "{}");
     for (const file of ["none.json", "wrong.json"]) {
       const args = ["edit", at("consumed"), at("x"), "--obfuscate", "--obfuscation-key", at(file)];

@@ -133,10 +133,7 @@ it("the agent raises its alarm within seconds of the kill, long before its next 
   assert.ok(Date.parse(time) - killedAt < 60_000, "the notice in the repository lasts three minutes");
   await eventually(async () => {
     const overview = await fetch(new URL("api/overview", page));
-    assert.match(
-      await overview.text(),
-      /restore unfinished.*relight undo|relight undo.*restore unfinished/,
-    );
+    assert.match(await overview.text(), /restore unfinished.*relight undo|relight undo.*restore unfinished/);
   });
   const finished = await pasteIntoShell(directory, `${commandsIn(hint)[0]} --yes`, {});
   assert.equal(finished.code, 0, finished.stdout + finished.stderr);

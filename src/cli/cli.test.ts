@@ -119,7 +119,7 @@ describe("the command line, as a user starts it", () => {
     it("ends with 2 for flags that contradict each other, before anything is connected", async () => {
       const ended = await run("account", "backup", "x", "--data", "--server", "127.0.0.1:1");
       assert.equal(ended.code, 2);
-      assert.match(ended.stderr, /--data needs --layout config/);
+      assert.match(ended.stderr, /--data requires --layout config/);
     });
 
     it("ends with 130 for Ctrl-C while it connects to a silent server", async () => {
@@ -165,7 +165,7 @@ describe("the command line, as a user starts it", () => {
       const ended = await onServer("stream", "backup", "ORDERS", join(home, "orders"));
       assert.equal(ended.code, 0, ended.stderr);
       assert.match(ended.stderr, /^Backing up stream "ORDERS" \(500 messages/);
-      assert.match(ended.stdout, /^Received .*\nProven: 500 messages, sequences 1 to 500/);
+      assert.match(ended.stdout, /^Received .*\nVerified: 500 messages, sequences 1 to 500/);
       assert.ok(!`${ended.stdout}${ended.stderr}`.includes(ansiEscape));
       assert.ok(!`${ended.stdout}${ended.stderr}`.includes("█"));
 

@@ -24,7 +24,7 @@ describe("an agent whose cluster is in trouble", () => {
     await using agent = new AgentProcess(on.directory, on.at("relight.yaml"), settings);
     await agent.says("backup", /\(2 changed,/);
     const checked = await runRelight(on.directory, ["agent", "--config", on.at("relight.yaml"), "--check"]);
-    assert.match(checked.stdout, /system context: sees 3 servers/);
+    assert.match(checked.stdout, /^ok +system account: .*3 servers/m);
     // A recovery on any host needs to know that after the death of n3.
     const ledger = on.at("ledger.json");
     await eventually(async () => {
