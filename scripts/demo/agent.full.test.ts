@@ -44,10 +44,10 @@ it("npm run demo -- agent lets a person cause accidents and undo them on its pag
     );
 
     demo.type("purge\ndelete");
-    await demo.says(/PAYMENTS is deleted/);
+    await demo.says(/Deleted PAYMENTS/);
     assert.equal((await demo.ask<AgentDocument>("backups", {})).backups?.isRunning, true);
     await eventually(async () => {
-      assert.equal((await demo.ask<OverviewDocument>("overview")).headline[0], "2 streams have lost data.");
+      assert.equal((await demo.ask<OverviewDocument>("overview")).headline[0], "Data loss in 2 streams.");
     });
     const { backups } = await demo.ask<BackupsDocument>("backups");
     assert.match(backups.flatMap(({ notes }) => notes).join(), /PAYMENTS/);
@@ -60,7 +60,7 @@ it("npm run demo -- agent lets a person cause accidents and undo them on its pag
     const { id } = await demo.ask<JobDocument>("restore", { plan, confirm });
     await eventually(async () => {
       const job = await demo.ask<JobDocument>(`jobs/${id}`);
-      assert.deepEqual([job.state, job.text], ["done", "2 streams were restored."], JSON.stringify(job));
+      assert.deepEqual([job.state, job.text], ["done", "2 streams restored."], JSON.stringify(job));
     });
     {
       await using session = await openTestSession(server);

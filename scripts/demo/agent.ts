@@ -1,5 +1,5 @@
-// npm run demo -- agent: starts an agent and a nats-server with busy streams, and prints the address of the web page.
-// A person types an accident, and undoes it on the page. Ctrl-C stops both and removes their files.
+// npm run demo -- agent: starts an agent and a nats-server with busy streams, and prints the URL of the web UI.
+// The user simulates a failure, and recovers in the web UI. Ctrl-C stops both and removes their files.
 
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -24,7 +24,7 @@ import { root } from "../project-root.ts";
 const stopped = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.on(signal, () => {
-    if (!stopped.signal.aborted) console.error("\nstopping, and cleaning up");
+    if (!stopped.signal.aborted) console.error("\nstopping and cleaning up");
     stopped.abort();
   });
 }
@@ -43,45 +43,45 @@ interface Accident {
 
 /** By the word that a person types. */
 function accidentsOf(nc: NatsConnection, server: LocalServer, repository: string): ReadonlyMap<string, Accident> {
-  const undo = "The next backup finds the loss within 10 s. Then press Undo in the web UI.";
+  const undo = "The next backup will detect the data loss within 10 s. Then click Undo in the web UI.";
   const away = `${repository}-away`;
   let isDown = false;
   const toggleServer = async (): Promise<string> => {
     await (isDown ? server.launch() : server.kill());
     isDown = !isDown;
     return isDown
-      ? "The server is dead, and an alarm comes within 30 s. Type server again to start it."
-      : "The server is back.";
+      ? 'Killed the server. An alarm will be raised within 30 s. Type "server" again to restart it.'
+      : "Restarted the server.";
   };
   const toggleDisk = async (): Promise<string> => {
     const isAway = existsSync(away);
     if (isAway) await rm(repository, { recursive: true, force: true });
     await (isAway ? rename(away, repository) : rename(repository, away));
-    return isAway ? "The repository is back." : "The repository is gone. Type disk again to bring it back.";
+    return isAway ? "Reattached the repository." : 'Detached the repository. Type "disk" again to reattach it.';
   };
   return new Map([
     [
       "purge",
       {
-        what: "purges ORDERS",
-        cause: () => request(nc, "STREAM.PURGE.ORDERS").then(() => `ORDERS is purged. ${undo}`),
+        what: "purge stream ORDERS",
+        cause: () => request(nc, "STREAM.PURGE.ORDERS").then(() => `Purged ORDERS. ${undo}`),
       },
     ],
     [
       "delete",
       {
-        what: "deletes PAYMENTS",
-        cause: () => request(nc, "STREAM.DELETE.PAYMENTS").then(() => `PAYMENTS is deleted. ${undo}`),
+        what: "delete stream PAYMENTS",
+        cause: () => request(nc, "STREAM.DELETE.PAYMENTS").then(() => `Deleted PAYMENTS. ${undo}`),
       },
     ],
-    ["server", { what: "kills the server", cause: toggleServer }],
-    ["disk", { what: "takes the repository away", cause: toggleDisk }],
+    ["server", { what: "kill or restart the server", cause: toggleServer }],
+    ["disk", { what: "detach or reattach the repository", cause: toggleDisk }],
   ]);
 }
 
 const menuOf = (accidents: ReadonlyMap<string, Accident>): string =>
   [
-    "To cause an accident, type one of these words and press Enter:",
+    "To simulate a failure, type a command and press Enter:",
     ...[...accidents].map(([word, { what }]) => `  ${word.padEnd(8)}${what}`),
   ].join("\n");
 
@@ -90,7 +90,7 @@ async function causeTyped(lines: AsyncIterable<string>, accidents: ReadonlyMap<s
     const said = accidents
       .get(line.trim())
       ?.cause()
-      .catch((error: Error) => `That did not work: ${error.message}`);
+      .catch((error: Error) => `Command failed: ${error.message}`);
     console.log((await said) ?? menuOf(accidents));
   }
 }
@@ -137,11 +137,11 @@ try {
   const settings = [
     `server: ${server.url}`,
     "repository: backups",
-    "lose at most: 30s",
+    "rpo: 30s",
     "drill: { every: 2m }",
     "verify: { every: 5m }",
     "listen: 127.0.0.1:0",
-    "page: { sign in: users, allow: [restore] }",
+    "web: { users_file: users, allow: [restore] }",
   ];
   // Only somebody who has signed in may undo a loss.
   const password = randomBytes(4).toString("hex");
@@ -166,8 +166,8 @@ try {
   });
   if (stopped.signal.aborted) agent.kill();
   agent.stderr.on("data", (text: Buffer) => stopped.signal.aborted || process.stderr.write(text));
-  console.log(`A nats-server ${found.version} of its own, with four busy streams: ${server.url}`);
-  console.log("An agent backs them up every 10 s, and restores them in a drill every 2 min.");
+  console.log(`Started a temporary nats-server ${found.version} with 4 active streams at ${server.url}`);
+  console.log("The agent will back up the streams every 10 s and run a restore drill every 2 min.");
   const accidents = accidentsOf(nc, server, join(scratch, "backups"));
   const typed = createInterface({ input: process.stdin, terminal: false });
   const causing = causeTyped(typed, accidents);
@@ -180,11 +180,11 @@ try {
     const { type, text } = JSON.parse(line) as Readonly<Record<"type" | "text", string>>;
     if (type === "page")
       console.log(
-        `\n${sentence(text)}\nSign in as demo, with the password ${password}\n\n${menuOf(accidents)}\nPress Ctrl-C to end and remove everything.\n`,
+        `\n${sentence(text)}\nSign in as user demo with password ${password}\n\n${menuOf(accidents)}\nPress Ctrl-C to stop the demo and delete its files.\n`,
       );
     else if (!unsaid.includes(type)) console.log(`${type === "alarm" ? "ALARM: " : ""}${sentence(text)}`);
   }
-  if (!stopped.signal.aborted) throw new Error("the agent ended by itself");
+  if (!stopped.signal.aborted) throw new Error("the agent exited unexpectedly");
 } catch (error) {
   console.error(`demo failed: ${(error as Error).message}`);
   process.exitCode = 1;

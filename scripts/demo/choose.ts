@@ -1,9 +1,9 @@
-// npm run demo [-- <name>]: shows Relight on servers of its own.
+// npm run demo [-- <name>]: demonstrates Relight on temporary servers.
 import { type NamedScripts, runNamed } from "../run-named.ts";
 
 const demos: NamedScripts = {
-  undo: ["undo.ts", "backs up a stream, purges it, and undoes that (the default)"],
-  agent: ["agent.ts", "an agent and its page, with accidents that you cause"],
-  cluster: ["cluster.ts", "a cluster that loses a server, and its recovery"],
+  undo: ["undo.ts", "back up a stream, purge it, and undo the purge (default)"],
+  agent: ["agent.ts", "run an agent with its web UI, and simulate failures"],
+  cluster: ["cluster.ts", "recover a cluster after the loss of a server"],
 };
 await runNamed("demo", import.meta.url, demos, "undo");

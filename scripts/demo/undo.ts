@@ -1,5 +1,5 @@
-// npm run demo: shows a repository on a temporary nats-server. It backs up a growing stream, purges it while a
-// publisher runs, and undoes that. It exits with 1 if an acknowledged message is missing or doubled.
+// npm run demo: backs up a growing stream on a temporary nats-server, purges it, and undoes the purge while a
+// publisher runs. Exits with code 1 if an acknowledged message is missing or duplicated.
 
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -36,7 +36,7 @@ for (const [signal, code] of [
   ["SIGHUP", 129],
 ] as const) {
   process.on(signal, () => {
-    console.error("\nstopping, and cleaning up");
+    console.error("\nstopping and cleaning up");
     void cleanUp().finally(() => process.exit(code));
   });
 }
@@ -63,7 +63,7 @@ async function relight(server: LocalServer, ...args: string[]): Promise<void> {
     },
   });
   const [code] = await once(child, "exit");
-  if (code !== 0) throw new Error(`relight ended with exit code ${code}`);
+  if (code !== 0) throw new Error(`relight exited with code ${code}`);
 }
 
 let orders = 0;
@@ -81,44 +81,45 @@ try {
   await createConsumer(nc, "ORDERS", { durable_name: "billing" });
   await answer(nc, await fetchMessages(nc, "ORDERS", "billing", 500));
   await consumersWritten(nc, "ORDERS");
-  say(`A nats-server ${found.version} of its own, with 20,000 orders in the stream ORDERS`);
+  say(`Started a temporary nats-server ${found.version} with 20,000 messages in stream ORDERS.`);
 
-  step("Back up, as often as you like");
+  step("1. Create a repository and back up");
   say(styleText("dim", "$ export RELIGHT_REPOSITORY=./backups RELIGHT_PASSWORD=demo"));
   await relight(server, "init");
   await relight(server, "backup");
   await takeOrders(nc, 1_000);
-  say("\n1,000 more orders arrive. The next backup reads and stores only these:");
+  say("\nPublished 1,000 more messages. The next backup is incremental:");
   await relight(server, "backup");
 
   const before = await readStream(nc, "ORDERS");
 
-  step("An accident");
+  step("2. Purge the stream");
   await purgeStream(nc, "ORDERS");
   const shop = new Publisher(nc, { name: "order", subjectOf: () => "orders.new", retries: true });
   resources.defer(() => shop.stop());
   await shop.start().acknowledged(30);
-  say("Somebody purges ORDERS. The shop does not stop: it publishes 50 orders a second.");
+  say("Purged ORDERS. A publisher keeps sending 50 messages per second.");
 
-  step("Undo it, while the shop goes on");
+  step("3. Undo the purge while the publisher is running");
   const undoBegan = performance.now();
   await relight(server, "undo", "ORDERS", "--yes");
   await shop.acknowledged(10);
   await shop.stop();
 
-  step("Compare every message");
+  step("4. Verify every message");
   const messages = [...(await readStream(nc, "ORDERS")).messages];
   const [old, newer] = [messages.slice(0, before.messages.length), messages.slice(before.messages.length)];
-  if (!isDeepStrictEqual(old, [...before.messages])) throw new Error("the old orders differ");
+  if (!isDeepStrictEqual(old, [...before.messages])) throw new Error("the restored messages differ from the originals");
   const hashOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 32);
   const acknowledged = shop.sent.filter(({ seq }) => seq > 0).map(({ seq, text }) => [seq, hashOf(text)]);
   const stored = newer.map(({ sequence, payloadHash }) => [sequence, payloadHash]);
-  if (!isDeepStrictEqual(stored, acknowledged)) throw new Error("the new orders differ");
-  say(`${old.length.toLocaleString("en")} old orders are back, with their sequences and times.`);
-  say(`Each of the ${newer.length} orders that the shop has placed since is there once.`);
-  say(`The shop had to try again for ${shop.longestGap(undoBegan).toFixed(1)} s.`);
+  if (!isDeepStrictEqual(stored, acknowledged))
+    throw new Error("the messages published after the purge differ from the acknowledged messages");
+  say(`Restored: ${old.length.toLocaleString("en")} messages, with their original sequence numbers and timestamps`);
+  say(`Kept:     ${newer.length} messages published after the purge, with no duplicates`);
+  say(`Downtime: ${shop.longestGap(undoBegan).toFixed(1)} s (the publisher retried)`);
   const seconds = ((performance.now() - began) / 1000).toFixed(0);
-  say(styleText("bold", `\nNothing was lost. (${seconds} s)`));
+  say(styleText("bold", `\nDemo finished in ${seconds} s. No messages were lost.`));
 } catch (error) {
   // Errors after Ctrl-C are not reported.
   if (cleaned === undefined) console.error(`\ndemo failed: ${(error as Error).message}`);
