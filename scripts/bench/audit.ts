@@ -60,7 +60,7 @@ async function measureAgent(auditEvents: boolean) {
     "repository: repository",
     `listen: ${port}`,
     "drill: false",
-    "lose at most: 15m",
+    "rpo: 15m",
     "backup: { every: 2s }",
     `audit events: ${auditEvents}`,
   ]);

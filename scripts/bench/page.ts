@@ -77,7 +77,7 @@ try {
     await page.goto(address);
     const ms = (await page.evaluate("window.firstView")) as number;
     print(`visitor ${visitor}: first view, ms`, ms, "at most 1000", ms <= 1_000);
-    await page.getByText(new RegExp(`${streams.toLocaleString("en")} streams? (is|are) safe`)).waitFor();
+    await page.getByText(new RegExp(`${streams.toLocaleString("en")} streams? (is|are) protected`)).waitFor();
     const frames = (await page.evaluate(scrolling)) as number;
     print("  frames a second", frames, "60", frames >= 60);
   }

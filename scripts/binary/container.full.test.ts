@@ -130,7 +130,7 @@ describe("the container image, with a read-only root and without root", { skip: 
 
   it("runs setup with its backup and its drill, and then a restore without flags", async () => {
     const said = await relight("setup", "--yes", "-s", server.url, "-r", "/var/lib/relight/backups");
-    assert.match(said, /1 of 1 stream restored into a nats-server 2\.14/);
+    assert.match(said, /restored 1 of 1 stream into nats-server 2\.14/);
     const nc = await connect({ servers: server.url });
     const orders = await readStream(nc, "ORDERS");
     await jsRequest(nc, "STREAM.DELETE.ORDERS");
@@ -154,7 +154,7 @@ describe("the container image, with a read-only root and without root", { skip: 
       flag: "a",
     });
     const agent = await start();
-    await eventually(() => assert.match(agent.output(), /web UI is at/));
+    await eventually(() => assert.match(agent.output(), /web UI available at/));
     await agent.kill("SIGTERM");
     assert.deepEqual([await agent.ended, blocks()], [0, []]);
   });

@@ -43,13 +43,13 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
     assert.match((await debian.run("relight setup --yes -r /srv/backups")).output, /sudo -u relight relight setup/);
     const said = await debian.succeed(`install -d -o relight /srv/backups
       sudo -u relight relight setup --yes -r /srv/backups --alarm-command 'cat >> /var/lib/relight/alarms'`);
-    assert.match(said, /1 of 1 stream restored into a nats-server 2\.15/);
+    assert.match(said, /restored 1 of 1 stream into nats-server 2\.15/);
     assert.match(await debian.succeed("cat /var/lib/relight/alarms"), /this is a test/);
     await debian.succeed(
       `${said.match(/^ {2}sudo (?:install|systemctl) .*$/gm)?.join("\n")}\nsystemctl reload relight-agent`,
     );
     const first = await agentPid();
-    await eventually(async () => assert.match(await journal(), /verified .* nothing is wrong/), 500);
+    await eventually(async () => assert.match(await journal(), /verified .* no errors found/), 500);
     assert.equal(await agentPid(), first, "the early reload has ended the agent");
     assert.match(await debian.succeed(`grep -E 'Seccomp:|NoNewPrivs' /proc/${first}/status`), /1\s+Seccomp:\s+2/);
     await debian.succeed("sudo -u relight relight status");
@@ -69,7 +69,7 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
     const first = await agentPid();
     await debian.succeed(`dpkg -i ${basename(packages[1]?.deb ?? "")}; systemctl is-enabled relight-agent`);
     assert.ok(![first, "0"].includes(await agentPid()));
-    await eventually(async () => assert.match(await journal(), /stopping.*web UI is at/s), 500);
+    await eventually(async () => assert.match(await journal(), /stopping.*web UI available at/s), 500);
   });
 
   it("a new installation after a removal starts the agent again", async () => {
@@ -95,7 +95,8 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
   });
 
   it("a new installation after a purge says how to start the agent", async () => {
-    const [, command = ""] = /the agent is not enabled.*\nTo start it: (.*)/.exec(await install()) ?? assert.fail();
+    const [, command = ""] =
+      /the agent is not enabled.*\nTo start the agent, run: (.*)/.exec(await install()) ?? assert.fail();
     assert.equal(await agentPid(), "0");
     await debian.succeed(command);
     assert.notEqual(await agentPid(), "0");

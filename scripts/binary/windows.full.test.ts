@@ -99,7 +99,7 @@ describe("the program for Windows, under wine", { skip: lacking("chroot") }, () 
   it("runs setup with commands of cmd.exe, writes no unit, and leaves nothing of its drill", async () => {
     const commands = '--password-command "echo secret" --alarm-command "echo paged>> Z:\\work\\alarms"';
     const said = await paste(0, `relight setup --yes -s ${server.url} -r "Z:\\work\\my backups" ${commands}`);
-    assert.match(said, /1 of 1 stream restored/);
+    assert.match(said, /restored 1 of 1 stream/);
     assert.doesNotMatch(said, /systemd|'[A-Z]:/);
     assert.match(await readFile(work("alarms"), "utf8"), /^paged\s*$/);
     await paste(0, "relight drill restore");

@@ -87,14 +87,14 @@ for (const version of versions) {
       await using session = await openTestSession(story.server.url);
       await assert.rejects(
         backupStream(session, { stream: "ROTTEN", directory: story.path("refused"), tool, attempts: 1 }),
-        /msgs\/1\.blk: the record at /,
+        /msgs\/1\.blk: .*the record at block offset /,
       );
     });
 
     it("verify names the damage, and the readable messages around it", async () => {
       const { code, sound, readable_messages, salvage, findings } = await verdict(rotten);
       assert.deepEqual([code, sound, readable_messages], [13, false, count - 2]);
-      assert.match(findings[0]?.message ?? "", /^msgs\/1\.blk: the record at \d+ of the block has a wrong checksum/);
+      assert.match(findings[0]?.message ?? "", /^msgs\/1\.blk: checksum mismatch in the record at block offset \d+/);
       assert.deepEqual([salvage?.lost, salvage?.lost_is_exact], [lost, true]);
       assert.deepEqual(
         salvage?.damages.map(({ entry }) => entry),

@@ -73,13 +73,16 @@ describe("a site stays the same", () => {
       await shared.backUp(place);
       await place.restart({ newAddress: true, emptyDisk: true });
       await shared.ends(0, place, "restore latest");
-      assert.match(await shared.ends(0, place, "backup"), /Site prod is now server prod at .*\nIt was server prod at /);
+      assert.match(
+        await shared.ends(0, place, "backup"),
+        /Site prod has moved to server prod at .*\nPrevious location: server prod at /,
+      );
       assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "prod"]);
 
       await place.restart({ newAddress: true, emptyDisk: true });
       await write(place.url, ["after the loss"]);
       assert.match(await shared.backUp(place), /^prod-\d claims prod$/);
-      assert.match(await shared.ends(16, place, "undo ORDERS --yes"), /an undo needs a decision/);
+      assert.match(await shared.ends(16, place, "undo ORDERS --yes"), /undo is blocked by a site conflict/);
       await shared.ends(0, place, "site move prod");
       assert.equal(await shared.backUp(place), "prod: created-anew");
       await shared.ends(0, place, "undo ORDERS --yes");
@@ -183,7 +186,7 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(place), "prod: created-anew");
     await putBack();
     assert.equal(await shared.backUp(place), "prod-2 claims prod");
-    assert.match(await shared.ends(0, place, "site move prod"), /Set aside, as other servers made them: 1 snapshot/);
+    assert.match(await shared.ends(0, place, "site move prod"), /Set aside 1 snapshot of \S+ taken from other servers/);
     assert.equal(await shared.backUp(place), "prod");
   });
 
@@ -208,8 +211,8 @@ describe("a site stays the same", () => {
     await write(old.url, ["forgotten"], "OTHER");
     await shared.backUp(old);
     await shared.ends(0, fresh, `restore ${early?.id}`);
-    assert.match(await shared.ends(0, fresh, "backup"), /new site, rescue.*relight site move prod -r /s);
-    assert.match(await shared.ends(0, fresh, "site move prod"), /Site prod is now server rescue at /);
+    assert.match(await shared.ends(0, fresh, "backup"), /new site rescue.*relight site move prod -r /s);
+    assert.match(await shared.ends(0, fresh, "site move prod"), /Moved site prod to server rescue at /);
     // The restore of an earlier state is no loss, but the stream that it left out is one.
     assert.equal(await shared.backUp(fresh), "prod: vanished");
     await shared.ends(0, fresh, "undo OTHER --yes");
@@ -226,7 +229,10 @@ describe("a site stays the same", () => {
     await site.wipe({ server: () => ({ name: "rescue" }) });
     const merge = ["restore", "latest", "--yes", "--if-exists", "merge", site.flags];
     assert.match((await relight(0, ...merge)).stderr, /From site n1 to site rescue/);
-    assert.match((await relight(1, ...merge)).stderr, /a merge into ORDERS is refused.*relight site move n1 /s);
+    assert.match(
+      (await relight(1, ...merge)).stderr,
+      /ORDERS is not allowed: the backups are from site n1.*relight site move n1 /s,
+    );
     await relight(0, "site", "move", "n1", "-s", site.url, "--system-creds", site.systemCreds);
     await relight(0, ...merge);
     assert.equal(summaryOf(await relight(0, "backup", "--json", site.flags)).site, "n1");
@@ -242,9 +248,12 @@ describe("a site stays the same", () => {
       await write(other.url, ["TEST"]);
       assert.equal(await shared.backUp(place), "n1");
       assert.equal(await shared.backUp(place, "--site prod"), "prod");
-      assert.match(await shared.ends(16, other, "backup --site prod --dry-run"), /two claims to site prod/);
+      assert.match(
+        await shared.ends(16, other, "backup --site prod --dry-run"),
+        /two deployments claim to be site prod/,
+      );
       assert.match(await shared.ends(1, place, "backup --site production"), /relight site rename prod production /);
-      assert.match(await shared.ends(2, other, "site move prod"), /had other streams while prod was backed up/);
+      assert.match(await shared.ends(2, other, "site move prod"), /had different streams when site prod was backed up/);
       await using session = await openTestSession(other.url);
       const readOnly = await shared.open().then((whole) => whole.through(readOnlyStore(whole.store)));
       await assert.rejects(
@@ -283,7 +292,7 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(prod), "prod-2 claims prod");
     await shared.ends(0, prod, "site move prod");
     assert.equal(await shared.backUp(prod), "prod");
-    assert.match(await shared.ends(0, prod, "undo"), /No stream has lost anything/);
+    assert.match(await shared.ends(0, prod, "undo"), /no backed-up data is missing/);
     assert.equal(await shared.backUp(staging), "new staging");
   });
 

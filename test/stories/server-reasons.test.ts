@@ -22,7 +22,7 @@ describe("reasons from the server", () => {
       const server = ["--server", older.url];
       const listed = await runRelight(home, ["stream", "ls", ...server]);
       assert.equal(listed.code, 3, listed.stderr);
-      assert.match(listed.stdout, /^NEW +does not answer/m);
+      assert.match(listed.stdout, /^NEW +not responding/m);
       assert.match(listed.stderr, /^NEW: unsupported/m);
       const run = await runRelight(home, ["account", "backup", join(home, "all"), "--json", ...server]);
       assert.equal(run.code, 3, run.stderr);
@@ -33,11 +33,11 @@ describe("reasons from the server", () => {
       assert.equal(fates.OLD?.status, "backed-up");
       assert.match(
         JSON.stringify(fates.NEW?.error),
-        /STREAM_OFFLINE.*unsupported.*Nothing is lost. A newer nats-server wrote it/,
+        /STREAM_OFFLINE.*unsupported.*No data is lost, but the data was written by a newer nats-server/,
       );
       const alone = await runRelight(home, ["stream", "backup", "NEW", join(home, "new"), ...server]);
       assert.equal(alone.code, 14, alone.stderr);
-      assert.match(alone.stderr, /unsupported[\s\S]*A newer nats-server wrote it/);
+      assert.match(alone.stderr, /unsupported[\s\S]*written by a newer nats-server/);
     });
   });
 
@@ -56,7 +56,7 @@ describe("reasons from the server", () => {
         const run = await runRelight(home, ["stream", "restore", backup, "--server", small.url]);
         assert.equal(run.code, 1, run.stderr);
         assert.match(run.stderr, /insufficient storage resources.*max_bytes: 50,000,000/);
-        assert.match(run.stderr, /hint: The server has no room for the stream.*smaller/);
+        assert.match(run.stderr, /hint: The server has insufficient storage for the stream.*Lower max_bytes/);
       }
     });
   });

@@ -68,7 +68,7 @@ describe("a move of a site", () => {
     await shared.ends(0, undefined, "site keep prod");
     await twin.restart({ emptyDisk: true });
     await write(twin.url, later);
-    assert.match(await shared.ends(1, twin, `backup ${named}`), /is not site prod/);
+    assert.match(await shared.ends(1, twin, `backup ${named}`), /does not match site prod/);
   });
 
   it(
@@ -84,7 +84,7 @@ describe("a move of a site", () => {
       await east.api("STREAM.PURGE.ORDERS");
       await east.restart();
       await shared.backUp(east, named);
-      assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.* 1 snapshot/);
+      assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside 1 snapshot/);
     },
   );
 
@@ -132,7 +132,7 @@ describe("a move of a site", () => {
     await shared.backUp(east, named);
     await shared.ends(0, undefined, "site move prod --to east");
     const printed = await shared.ends(0, await shared.place("spare"), "restore latest");
-    assert.match(printed, new RegExp(`give its id: ${(await idsOf(shared)).at(-1)}`));
+    assert.match(printed, new RegExp(`specify snapshot ${(await idsOf(shared)).at(-1)}`));
   });
 
   it("ST-26: a follower of the old servers stops at a move, and its log continues no backup of the new ones", async () => {
@@ -164,7 +164,7 @@ describe("a move of a site", () => {
     } finally {
       follower.child.kill("SIGKILL");
     }
-    assert.match((await follower.ended).stderr, /that site has moved away from there/);
+    assert.match((await follower.ended).stderr, /the site has moved to other servers/);
     assert.deepEqual(await shared.stored("prod"), [...real, "west"]);
     assert.equal(await shared.backUp(west, named), "prod");
   });
@@ -188,7 +188,7 @@ describe("a move of a site", () => {
     await shared.ends(0, undefined, `copy --to ${copy}`);
     await shared.ends(16, rehearsal, `backup ${named}`);
     const spare = await shared.place("spare");
-    assert.match(await shared.ends(16, spare, "restore latest"), new RegExp(`that of the second ${claimed}`));
+    assert.match(await shared.ends(16, spare, "restore latest"), new RegExp(` and ${claimed} \\(site `));
     await shared.ends(16, undefined, "site keep n1");
     await shared.ends(16, undefined, "site remove n1 --yes");
 
@@ -269,7 +269,7 @@ describe("a move of a site", () => {
     assert.doesNotMatch(await shared.ends(0, undefined, "site move prod --to east --dry-run"), /Set aside/);
     await write(west.url, ["west 2"]);
     await shared.backUp(west, named);
-    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
+    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside 2 snapshots/);
   });
 
   it("ST-22: so does a failback that has merged an earlier backup of theirs", widens, async () => {
@@ -280,7 +280,7 @@ describe("a move of a site", () => {
     await shared.backUp(west, named);
     assert.equal(await shared.backUp(east, named), "east claims prod");
     await shared.ends(0, east, `restore ${earlier} --if-exists merge --site prod --to-site east --yes`);
-    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
+    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside 2 snapshots/);
   });
 
   it("ST-22: a move to an empty host with an old name sets nothing aside", widens, async () => {

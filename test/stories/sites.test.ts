@@ -25,10 +25,7 @@ async function twoSites(shared: SharedRepository): Promise<Record<"prod" | "stag
   await write(prod.url, real);
   await write(staging.url, test);
   assert.equal(await shared.backUp(prod), "prod");
-  assert.match(
-    await shared.ends(0, staging, "backup"),
-    /first backup of a new site, staging\.\nIt is server staging at/,
-  );
+  assert.match(await shared.ends(0, staging, "backup"), /First backup of new site staging \(server staging at/);
   return { prod, staging };
 }
 
@@ -39,7 +36,7 @@ describe("two sites in one repository", () => {
     assert.equal(await shared.backUp(prod), "prod");
     assert.equal(await shared.backUp(staging), "staging");
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "prod", "staging"]);
-    assert.match(await shared.ends(0, prod, "undo"), /No stream has lost anything/);
+    assert.match(await shared.ends(0, prod, "undo"), /no backed-up data is missing/);
 
     await prod.api("STREAM.DELETE.ORDERS");
     assert.equal(await shared.backUp(prod), "prod: vanished");
@@ -58,9 +55,15 @@ describe("two sites in one repository", () => {
     await using shared = await SharedRepository.start();
     const { staging } = await twoSites(shared);
     const third = await shared.place();
-    assert.match(await shared.ends(2, third, "restore latest"), /has the sites prod and staging.*\n.*Add --site/s);
-    assert.match(await shared.ends(2, undefined, "ls latest"), /several sites: prod and staging/);
-    assert.match(await shared.ends(2, undefined, "ls latest --site prd"), /no site "prd", only prod and staging/);
+    assert.match(
+      await shared.ends(2, third, "restore latest"),
+      /does not match any site in the repository \(prod and staging\).*\n.*Select a site, for example with --site/s,
+    );
+    assert.match(await shared.ends(2, undefined, "ls latest"), /multiple sites: prod and staging/);
+    assert.match(
+      await shared.ends(2, undefined, "ls latest --site prd"),
+      /site "prd" not found in the repository \(available: prod, staging\)/,
+    );
     assert.match(
       await shared.ends(0, undefined, "show latest"),
       /Site prod\n.*ORDERS +20 .*Site staging\n.*ORDERS +5 /s,
@@ -73,7 +76,7 @@ describe("two sites in one repository", () => {
     assert.deepEqual(restored.sites, { from: "staging", to: "site-3" });
     assert.deepEqual(await read(third.url), test);
     // Servers without a backup of their own are no site to choose from.
-    assert.match(await shared.ends(2, undefined, "ls latest"), /several sites: prod and staging\n/);
+    assert.match(await shared.ends(2, undefined, "ls latest"), /multiple sites: prod and staging\n/);
   });
 
   it("ST-2: servers that only got restores, or were backed up while empty, make no restore ask", widens, async () => {
@@ -106,7 +109,7 @@ describe("two sites in one repository", () => {
     await write(prod.url, real.slice(5));
     await shared.backUp(prod);
     await lab.restart({ emptyDisk: true });
-    const newer = /uses site lab, which was last backed up at .*\. Site prod has newer backups/;
+    const newer = /using site lab, which was last backed up at .*\. Site prod has newer backups/;
     const paste = async (printed: string, more = ""): Promise<string> => {
       const [, command] = /^ {2}To .*?: (relight .*)$/m.exec(printed) ?? assert.fail(printed);
       const { code, stdout, stderr } = await pasteIntoShell(shared.directory, `${command} ${more}`, {});
@@ -116,7 +119,7 @@ describe("two sites in one repository", () => {
     };
 
     for (const words of ["restore latest ORDERS --dry-run", "undo ORDERS --dry-run"])
-      assert.match(await paste(await shared.ends(0, lab, words)), /would be created: 20 messages/);
+      assert.match(await paste(await shared.ends(0, lab, words)), /will be created: 20 messages/);
     const plan = await shared.json<"restore">(lab, "restore latest --dry-run");
     assert.deepEqual([plan.sites?.from, plan.newer_sites?.map(({ site }) => site)], ["lab", ["prod"]]);
     assert.doesNotMatch(await shared.ends(0, lab, "restore latest --site lab --dry-run"), /newer backups/);
@@ -144,16 +147,19 @@ describe("two sites in one repository", () => {
       "restore latest --if-exists merge --dry-run",
       "restore latest --if-exists merge --shard 0/1",
     ]) {
-      assert.match(await shared.ends(1, prod, `${change} --yes --site staging`), /add --site staging --to-site prod/);
+      assert.match(await shared.ends(1, prod, `${change} --yes --site staging`), /pass --site staging --to-site prod/);
     }
     const [, ofStaging] = (await shared.json<"snapshots">(undefined, "snapshots")).snapshots;
     await shared.ends(1, prod, `restore ${ofStaging?.id} --if-exists merge --yes`);
     // The second name has to be true.
     assert.match(
       await shared.ends(1, prod, "restore latest --if-exists merge --yes --site staging --to-site staging"),
-      /is not site staging: it is site prod/,
+      /does not match site staging: the servers belong to site prod/,
     );
-    assert.match(await shared.ends(1, staging, "backup --site prod"), /is not site prod: it is site staging/);
+    assert.match(
+      await shared.ends(1, staging, "backup --site prod"),
+      /does not match site prod: the servers belong to site staging/,
+    );
     assert.deepEqual(await read(prod.url), real);
 
     const replace = "restore latest --if-exists replace --safety-snapshot --site prod --to-site staging";
@@ -195,7 +201,7 @@ describe("two sites in one repository", () => {
     const copy = join(shared.directory, "copy");
     await Repository.init(new DiskStore(copy), undefined);
     await shared.ends(0, undefined, `copy --site staging --to ${copy}`);
-    assert.match(await shared.ends(0, undefined, `copy --to ${copy}`), /1 snapshot copied .* 1 there already/);
+    assert.match(await shared.ends(0, undefined, `copy --to ${copy}`), /Copied 1 snapshot .*\(1 already present\)/);
     await prod.restart({ emptyDisk: true });
     assert.equal((await runRelight(shared.directory, ["restore", "latest", "-r", copy, "-s", prod.url])).code, 0);
     assert.deepEqual(await read(prod.url), [...real, "real 21"]);
@@ -212,7 +218,10 @@ describe("two sites in one repository", () => {
     await shared.ends(2, undefined, "site rename staging prod");
     await shared.ends(0, undefined, "site rename staging test");
     assert.match(await shared.ends(0, undefined, "site ls"), /prod .* server prod at .*\ntest .* server staging at /);
-    assert.match(await shared.ends(2, undefined, "site remove test"), /deletes all backups of site test for good/);
+    assert.match(
+      await shared.ends(2, undefined, "site remove test"),
+      /All backups of site test will be permanently deleted/,
+    );
     await shared.ends(0, undefined, "site remove test --yes");
     assert.deepEqual(await readdir(join(shared.address, "site-2", "packs")), []);
     assert.match(await shared.ends(2, undefined, "site remove prod --yes"), /only site with backups/);
@@ -233,7 +242,7 @@ describe("two sites in one repository", () => {
     const refused = await page.post<ErrorDocument>("/api/restore/plan", { ...request, replace: true }, 409);
     assert.equal(refused.code, "SITE_MISMATCH");
     const copy = await page.post<RestorePlanDocument>("/api/restore/plan", { ...request, as: "COPY" });
-    assert.match(copy.steps[0] ?? "", /restore 20 messages/);
+    assert.match(copy.steps[0] ?? "", /[Rr]estore 20 messages/);
     assert.match(copy.command, / --site prod /);
 
     const library = await openRepository(shared.address);
@@ -248,7 +257,7 @@ describe("two sites in one repository", () => {
 
     assert.match(
       await shared.ends(1, await shared.place("third"), "cluster plan"),
-      /backups of prod and staging, and none of server third/,
+      /no backups found for server third .*; the repository contains backups of prod and staging/,
     );
   });
 

@@ -35,7 +35,10 @@ describe("the tails of a whole site", () => {
         });
 
       const { stdout: plan } = await story.restore(0, "--tail", "--dry-run");
-      assert.match(plan, /Restored now.*SHOP\/CLICKS.*Restored whole.*SHOP\/ORDERS: "ORDERS" copies from it/s);
+      assert.match(
+        plan,
+        /Tail to restore.*SHOP\/CLICKS.*require a full restore.*SHOP\/ORDERS: "ORDERS" copies from this stream/s,
+      );
       if (how === "shards")
         await Promise.all([0, 1].map((index) => story.restore(0, "--tail", "--yes", "--shard", `${index}/2`)));
       else if (how === "one run") await story.restoreJson(0, "--tail", "--yes");
@@ -50,8 +53,8 @@ describe("the tails of a whole site", () => {
       assert.equal((await work(await site.connect("AUDIT"), "LOG", 10)).length, 10);
 
       await story.backUp();
-      const { stdout: status } = await story.run(1, "status", ...story.repository);
-      assert.match(status, /The history of 2 streams is not restored yet/);
+      const { stdout: status } = await story.run(3, "status", ...story.repository);
+      assert.match(status, /Older messages of 2 streams have not been restored yet/);
       await story.restore(0, "--lost", "--if-exists", "merge", "--yes");
       assert.deepEqual(await firstSequences(), [1, 1, 1, 1]);
       await story.backUp("--fail-until-released");
@@ -74,9 +77,15 @@ describe("a tail on new servers", () => {
       if (when !== "before their first backup") await shared.backUp(west);
       if (when !== "never") {
         await shared.ends(0, west, "site move east --yes");
-        assert.match(await shared.ends(1, undefined, "status --site east"), /history of ORDERS is not restored/);
+        assert.match(
+          await shared.ends(3, undefined, "status --site east"),
+          /Older messages of ORDERS have not been restored/,
+        );
         assert.equal(await shared.backUp(west), "east");
-        assert.match(await shared.ends(1, undefined, "status --site east"), /history of ORDERS is not restored/);
+        assert.match(
+          await shared.ends(3, undefined, "status --site east"),
+          /Older messages of ORDERS have not been restored/,
+        );
       }
       const said = await shared.ends(0, west, `${ownWords(history?.command).join(" ")} --yes`);
       assert.deepEqual(await read(west.url), texts);

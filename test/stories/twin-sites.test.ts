@@ -32,14 +32,14 @@ describe("sites whose names do not tell them apart", () => {
       await write(prod.url, real);
       assert.equal(await shared.backUp(prod), "nats-0");
       const printed = await shared.ends(0, staging, "backup");
-      assert.match(printed, /first backup of a new site, nats-0-2/);
+      assert.match(printed, /First backup of new site nats-0-2/);
       assert.doesNotMatch(printed, /site move|undo/);
       for (const place of [prod, staging]) await place.restart({ newAddress: true });
       assert.equal(await shared.backUp(staging), "nats-0-2");
       assert.equal(await shared.backUp(prod), "nats-0");
       // Nothing tells which of the two is lost now.
       await prod.restart({ newAddress: true, emptyDisk: true });
-      assert.match(await shared.ends(2, prod, "backup"), /may be any of the sites nats-0 and nats-0-2/);
+      assert.match(await shared.ends(2, prod, "backup"), /match more than one site: nats-0 and nats-0-2/);
       assert.equal(await shared.backUp(prod, "--site nats-0"), "nats-0: vanished");
     });
   }
@@ -52,7 +52,7 @@ describe("sites whose names do not tell them apart", () => {
       /relight site keep nats-0 .*relight site move nats-0 --to nats-0-2 /,
     );
     await shared.ends(16, staging, "undo ORDERS --yes");
-    assert.match(await shared.ends(0, prod, "backup"), /two claims to site nats-0/);
+    assert.match(await shared.ends(0, prod, "backup"), /two sets of servers identify as site nats-0/);
     assert.match(await shared.ends(0, undefined, "ls latest"), /ORDERS +20 /);
     await shared.ends(1, undefined, "status");
     await shared.ends(0, undefined, "site keep nats-0");
@@ -78,12 +78,12 @@ describe("sites whose names do not tell them apart", () => {
         assert.match(await shared.backUp(service), /^nats-0: /);
         if (restarts) await prod.restart();
         behind = prod;
-        assert.match(await shared.ends(16, service, "undo ORDERS --yes"), /two claims/);
+        assert.match(await shared.ends(16, service, "undo ORDERS --yes"), /blocked by a site conflict/);
         assert.equal(await shared.backUp(service), "nats-0-2 claims nats-0");
         behind = staging;
         await shared.ends(16, service, "backup");
         await shared.ends(16, service, "undo ORDERS --yes");
-        assert.match(await shared.ends(0, undefined, "site move nats-0 --to nats-0-2"), /Set aside.*: 2 snapshots/);
+        assert.match(await shared.ends(0, undefined, "site move nats-0 --to nats-0-2"), /Set aside 2 snapshots/);
         assert.deepEqual(await shared.stored("nats-0"), real);
         assert.match(await shared.backUp(service), /^new nats-0-\d$/);
         behind = prod;
@@ -110,7 +110,7 @@ describe("sites whose names do not tell them apart", () => {
     assert.equal(await shared.backUp(service, "--site prod"), "nats-0 claims prod");
     // One of two changed streams is no failback.
     await shared.ends(0, service, "restore latest PAYMENTS --site prod --to-site nats-0");
-    assert.match(await shared.ends(0, undefined, "site move prod --to nats-0"), /Set aside.*: 1 snapshot/);
+    assert.match(await shared.ends(0, undefined, "site move prod --to nats-0"), /Set aside 1 snapshot/);
     assert.equal(await shared.backUp(service, "--site prod"), "prod");
   });
 
@@ -184,7 +184,7 @@ describe("sites whose names do not tell them apart", () => {
     await shared.backUp(east.servers[0], "--site prod");
     await shared.ends(0, west.servers[0], "restore latest");
     await shared.ends(0, west.servers[0], "site move prod --yes");
-    assert.match(await shared.ends(1, east.servers[1], "backup --site prod"), /has moved away from there/);
+    assert.match(await shared.ends(1, east.servers[1], "backup --site prod"), /has moved to other servers/);
     assert.equal(await shared.backUp(west.servers[1], "--site prod"), "prod");
   });
 
@@ -196,7 +196,7 @@ describe("sites whose names do not tell them apart", () => {
     await relight(0, "backup", prod.flags);
     await addStream(staging, "TRIAL/ORDERS", 5);
     await relight(16, "backup", staging.flags);
-    assert.match((await relight(0, "backup", prod.flags)).stderr, /two claims to site n1/);
+    assert.match((await relight(0, "backup", prod.flags)).stderr, /two sets of servers identify as site n1/);
     await relight(0, "site", "keep", "n1");
     await relight(0, "backup", staging.flags);
     await relight(0, "verify", "--read-data");
@@ -309,7 +309,10 @@ describe("sites whose names do not tell them apart", () => {
       await shared.ends(0, rehearsal.servers[0], "restore latest");
       assert.equal(await shared.backUp(rehearsal.servers[0]), "prod");
       await write(prod.url, ["real 21"], "ORDERS", 3);
-      assert.match(await shared.ends(16, prod.servers[1], "backup --site prod"), /two claims.*is back/s);
+      assert.match(
+        await shared.ends(16, prod.servers[1], "backup --site prod"),
+        /two sets of servers identify.*is back online/s,
+      );
     },
   );
 

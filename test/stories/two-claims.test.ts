@@ -34,17 +34,17 @@ describe("a backup only adds", () => {
       }
       await shared.ends(0, undefined, "hold latest");
       const before = await idsOf(shared);
-      assert.match(await shared.ends(16, east, `backup ${named}`), /was prod before that, and is back/);
+      assert.match(await shared.ends(16, east, `backup ${named}`), /was previously prod and is back online/);
       await shared.ends(16, west, `backup ${named}`);
       assert.deepEqual((await idsOf(shared)).slice(0, -2), before);
       const spare = await shared.place("spare");
-      assert.match(await shared.ends(0, spare, "restore latest"), /two claims to site prod/);
+      assert.match(await shared.ends(0, spare, "restore latest"), /two sets of servers identify as site prod/);
       assert.deepEqual(await read(spare.url), [...real, ...later]);
       for (const place of [east, west]) await shared.ends(16, place, `undo ORDERS --yes ${named}`);
 
       await shared.ends(0, undefined, "site keep prod");
       assert.equal(await shared.backUp(west, named), "prod");
-      assert.match(await shared.ends(0, undefined, "status"), /No backup of it is due/);
+      assert.match(await shared.ends(0, undefined, "status"), /No further backups are expected/);
       await east.restart();
       await shared.ends(1, east, `backup ${named}`);
     });
@@ -54,7 +54,7 @@ describe("a backup only adds", () => {
       const { east, west } = await failOver(shared, names);
       await shared.ends(0, west, "site move prod");
       await east.restart();
-      assert.match(await shared.ends(1, east, `backup ${named}`), /has moved away from there/);
+      assert.match(await shared.ends(1, east, `backup ${named}`), /has moved to other servers/);
       assert.match(await shared.backUp(east), /^new /);
       assert.equal(await shared.backUp(west, named), "prod");
       assert.deepEqual(await shared.stored("prod"), [...real, ...later]);
@@ -67,7 +67,7 @@ describe("a backup only adds", () => {
     await write(twin.url, ["TWIN"]);
     await rehearse(shared);
     const printed = await shared.ends(16, twin, `backup ${named}`);
-    assert.match(printed, /Besides those, the servers of n1 claim to be prod.*read those first: relight site ls/s);
+    assert.match(printed, /The servers of n1 also identify as prod.*review them first: relight site ls/s);
   });
 
   it("ST-24: an old host that returns is a question also if no restore was recorded", widens, async () => {
@@ -96,7 +96,7 @@ describe("a backup only adds", () => {
     await prod.restart();
     await write(prod.url, ["new"]);
     behind = prod;
-    assert.match(await shared.ends(2, service, "backup"), /may be any of the sites/);
+    assert.match(await shared.ends(2, service, "backup"), /match more than one site/);
     assert.equal(await shared.backUp(service, named), "prod: messages-lost");
   });
 
@@ -167,7 +167,7 @@ describe("a backup only adds", () => {
     await shared.backUp(prod, named);
     await prod.restart();
     await write(rehearsal.url, ["TEST"], "EVENTS");
-    assert.match(await shared.ends(16, rehearsal, `backup ${named}`), /back them up now, and Relight asks/);
+    assert.match(await shared.ends(16, rehearsal, `backup ${named}`), /back them up now\. Relight will then ask/);
     assert.equal(await shared.backUp(prod, named), "n1 claims prod");
     await shared.ends(0, undefined, "site move prod --to n1 --yes");
     assert.equal(await shared.backUp(prod, named), "prod");
@@ -200,7 +200,7 @@ describe("a backup only adds", () => {
     assert.match(await shared.backUp(lab), / claims prod/);
     await shared.ends(0, undefined, "site keep prod");
     await lab.restart({ emptyDisk: true });
-    assert.match(await shared.ends(2, lab, "restore latest"), /not in use.*--site/s);
+    assert.match(await shared.ends(2, lab, "restore latest"), /no longer in use.*--site/s);
   });
 
   it("ST-15: an agent's retention deletes nothing of a site that is in question", widens, async () => {

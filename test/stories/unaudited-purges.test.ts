@@ -57,7 +57,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.equal(leftInBackup.find(({ stream }) => stream === "RETRIED")?.reason, "unclear");
 
       const question = await stage.expect(3, "undo", "RETRIED", "--yes");
-      assert.match(question, /Cannot tell whether RETRIED was purged.*UTC +40\n.*UTC +0\n/s);
+      assert.match(question, /Cannot determine whether RETRIED was purged.*UTC +40\n.*UTC +0\n/s);
       assert.deepEqual(await stage.texts("RETRIED"), []);
       await stage.expect(0, "undo", "RETRIED", "--yes", "--at", /--at (\S+)/.exec(question)?.[1] ?? "");
       assert.deepEqual(await stage.texts("RETRIED"), retried);

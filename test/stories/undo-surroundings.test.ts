@@ -40,8 +40,8 @@ describe("the surroundings of an undo", () => {
       own.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.slow", JSON.stringify({ batch: 1, expires: 9e9 }), { reply: "slow" });
       await eventually(async () => assert.equal((await jsRequest(own.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
       const printed = await own.withoutWaiting("undo", "S", "--yes");
-      assert.match(printed, /a worker is back at consumer "work"/);
-      assert.doesNotMatch(printed, /the server deletes/);
+      assert.match(printed, /a client resumed reading from consumer "work"/);
+      assert.doesNotMatch(printed, /the server (?:will|may) delete/);
       await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [[...newer, ...old], 0]));
       const { config } = await jsRequest<ConsumerInfo>(own.nc, "CONSUMER.INFO.S.work");
       assert.deepEqual([config.description, config.inactive_threshold], [undefined, 5e9]);
@@ -52,7 +52,7 @@ describe("the surroundings of an undo", () => {
     await purged(stage, "BRIEF", { consumer_limits: { inactive_threshold: 50e9 } });
     await createConsumer(stage.nc, "BRIEF", { durable_name: "work" });
     await using _worker = new Fetcher(stage.nc, "BRIEF", "work");
-    const warning = /the server may delete consumer "work" before a worker is back; raise/;
+    const warning = /the server may delete consumer "work" before a client reconnects\. Raise/;
     await eventually(async () => assert.match(await stage.expect(0, "undo", "BRIEF", "--dry-run"), warning));
   });
 
@@ -82,7 +82,7 @@ describe("the surroundings of an undo", () => {
       max: 2,
       callback: (_error, { data }) => void (data.length > 0 && callback()),
     });
-    assert.doesNotMatch(await stage.expect(0, "undo", "TMP", "--yes"), /WRONG|no worker/);
+    assert.doesNotMatch(await stage.expect(0, "undo", "TMP", "--yes"), /Action required|no client/);
   });
 
   it("MG-46: a cancel gives a consumer its threshold back also without a worker", widens, async () => {
@@ -96,10 +96,7 @@ describe("the surroundings of an undo", () => {
   it("MG-47: a stream that an append has filled through republish is named", widens, async () => {
     await stage.create("SMALL", { subjects: ["small.>"], max_msgs: 30 });
     await purged(stage, "R", { republish: { src: ">", dest: "small.>" } });
-    assert.match(
-      await stage.expect(3, "undo", "R", "--append", "--yes"),
-      /"SMALL" has reached max_msgs, and has removed/,
-    );
+    assert.match(await stage.expect(3, "undo", "R", "--append", "--yes"), /"SMALL" reached max_msgs and evicted/);
   });
 
   it(
@@ -110,7 +107,7 @@ describe("the surroundings of an undo", () => {
       await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
       await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
       const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
-      assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
+      assert.match(said, /"ROLLING" reached max_msgs and evicted.*"LAST" has reached max_msgs_per_subject/s);
     },
   );
 
@@ -126,10 +123,13 @@ describe("the surroundings of an undo", () => {
         await createStream(stage.nc, { name, sources: [{ name: "R3" }], ...config });
       await stage.publish("R3.new", "new", 5);
       await eventually(async () => assert.equal((await stage.info("QUEUE")).state.messages, 5));
-      assert.match(await stage.expect(1, "undo", "R3", "--append", "--yes"), /"QUEUE" gets them too, has no room/);
+      assert.match(
+        await stage.expect(1, "undo", "R3", "--append", "--yes"),
+        /downstream stream "QUEUE" would exceed its limits/,
+      );
       await jsRequest(stage.nc, "STREAM.DELETE.QUEUE");
       const said = await stage.expect(3, "undo", "R3", "--append", "--yes");
-      assert.deepEqual(said.match(/(?<=WRONG: ")\w+/g)?.sort(), ["PART"]);
+      assert.deepEqual(said.match(/(?<=Action required: ")\w+/g)?.sort(), ["PART"]);
     },
   );
 
@@ -151,7 +151,7 @@ describe("the surroundings of an undo", () => {
       await stage.expect(0, "undo", "K", ...words);
       assert.deepEqual([await settingsOf("K"), await stage.texts("K")], [["mine", 3_600e9, undefined], texts]);
     }
-    assert.match(await stage.expect(0, "undo", "K", "--cancel"), /No undo of "K" is unfinished/);
+    assert.match(await stage.expect(0, "undo", "K", "--cancel"), /No unfinished undo found for "K"/);
   });
 
   it(
@@ -210,7 +210,7 @@ describe("the surroundings of an undo", () => {
     await purged(stage, "FULL", { max_msgs: 21, discard: "new" });
     await stage.publish("FULL.new", "new", 1);
     const said = await stage.expect(3, "undo", "FULL", "--yes");
-    assert.match(said, /warning: the stream will be at its max_msgs.*WRONG: "FULL" has reached max_msgs/s);
+    assert.match(said, /warning: the stream will reach its max_msgs.*Action required: "FULL" has reached max_msgs/s);
   });
 
   it("MG-47: so does a stream that republishes into a swapped one meanwhile", widens, async () => {
@@ -222,8 +222,11 @@ describe("the surroundings of an undo", () => {
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("QUIET.busy", "new") });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("SENDER.new", "new") });
     const said = await stage.expect(3, "undo", "FED", "--yes");
-    assert.match(said, /warning: what "SENDER" republishes.*WRONG: "FED" lacks .* sequences 1 to 1/s);
-    assert.doesNotMatch(said, /lacks what "(?:QUIET|FAN)"|unknown/);
+    assert.match(
+      said,
+      /warning: messages that "SENDER" republishes.*Action required: "FED" was blocked and missed .* sequences 1 to 1/s,
+    );
+    assert.doesNotMatch(said, /missed messages that "(?:QUIET|FAN)"|cannot (?:check|tell) whether/);
   });
 
   it("MG-47: also if that one has overwritten those messages since", widens, async () => {
@@ -232,7 +235,7 @@ describe("the surroundings of an undo", () => {
     await stage.publish("VALUES.static", "old", 1);
     const writing = setInterval(() => stage.nc.publish("VALUES.hot", "new"), 5);
     const said = await stage.expect(3, "undo", "AUDIT", "--yes").finally(() => clearInterval(writing));
-    assert.match(said, /WRONG: "AUDIT" lacks what "VALUES"/);
+    assert.match(said, /Action required: "AUDIT" was blocked and missed messages that "VALUES"/);
   });
 
   it("MG-47: also if the undo was killed, whether it is then finished or cancelled", widens, async () => {
@@ -252,8 +255,14 @@ describe("the surroundings of an undo", () => {
       await stage.kill(isDue, "undo", name, "--yes");
       await stage.publish(`TO_${name}.new`, "new", 2);
       const said = await stage.expect(3, "undo", name, flag);
-      assert.match(said, new RegExp(`WRONG: "${name}" lacks what "TO_${name}" .* sequences 1 to 2`, "s"));
-      assert.doesNotMatch(said, /Publishers got errors/);
+      assert.match(
+        said,
+        new RegExp(
+          `Action required: "${name}" was blocked and missed messages that "TO_${name}" .* sequences 1 to 2`,
+          "s",
+        ),
+      );
+      assert.doesNotMatch(said, /Publishes were rejected/);
     }
   });
 
@@ -263,7 +272,7 @@ describe("the surroundings of an undo", () => {
     const said = await stage.expect(0, "undo", "TIGHT", "--yes");
     assert.match(
       said,
-      /raise max_msgs first.*Only in a backup:\n {2}TIGHT: 5 messages for which the stream's limits leave no room/s,
+      /raise max_msgs first.*Not restored \(still in a backup\):\n {2}TIGHT: 5 messages that would exceed the stream's limits/s,
     );
   });
 
@@ -275,7 +284,10 @@ describe("the surroundings of an undo", () => {
       filter_subject: "NEWEST.>",
     });
     await stage.publish("NEWEST.new", "new", 2);
-    assert.match(await stage.expect(0, "undo", "NEWEST", "--dry-run"), /warning: consumer "work": no delivery yet/);
+    assert.match(
+      await stage.expect(0, "undo", "NEWEST", "--dry-run"),
+      /warning: consumer "work" \(no deliveries yet\)/,
+    );
   });
 
   it("the plan of a purged stream of counters says that they have begun again", widens, async () => {
@@ -285,7 +297,7 @@ describe("the surroundings of an undo", () => {
     await stage.expect(0, "backup", "SUMS");
     await purgeStream(stage.nc, "SUMS");
     await add();
-    assert.match(await stage.expect(0, "undo", "SUMS", "--dry-run"), /warning: counters that began again/);
+    assert.match(await stage.expect(0, "undo", "SUMS", "--dry-run"), /warning: counters that restarted/);
   });
 
   it("MG-47: the plan of a stream with sources names who may get a message twice", widens, async () => {
@@ -293,10 +305,7 @@ describe("the surroundings of an undo", () => {
     await purged(stage, "SUM", { sources: [{ name: "PART_OF" }] });
     await stage.create("DOWN", { sources: [{ name: "SUM" }] });
     await createConsumer(stage.nc, "SUM", { durable_name: "work" });
-    assert.match(
-      await stage.expect(0, "undo", "SUM", "--dry-run"),
-      /its consumers and "DOWN" may get those messages twice/,
-    );
+    assert.match(await stage.expect(0, "undo", "SUM", "--dry-run"), /its consumers and "DOWN" may receive duplicates/);
   });
 
   it("MG-47: but not one that republishes only during the hold", widens, async () => {
@@ -313,19 +322,25 @@ describe("the surroundings of an undo", () => {
     await sleep(4_000);
     waiting.unsubscribe();
     const said = await undoing;
-    assert.match(said, /20 messages are back\. The stream now has 21\./);
-    assert.doesNotMatch(said, /WRONG/);
+    assert.match(said, /Restored 20 messages to stream "\w+" \(21 in total\)/);
+    assert.doesNotMatch(said, /Action required/);
   });
 
   it("MG-47: a queue in which an append has filled a subject makes the exit code 3", widens, async () => {
     await purged(stage, "EACH", { retention: "workqueue", max_msgs_per_subject: 20 });
-    assert.match(await stage.expect(3, "undo", "EACH", "--append", "--yes"), /WRONG: .*max_msgs_per_subject/s);
+    assert.match(
+      await stage.expect(3, "undo", "EACH", "--append", "--yes"),
+      /Action required: .*max_msgs_per_subject/s,
+    );
   });
 
   it("MG-47: so does a queue that an append has filled", widens, async () => {
     await purged(stage, "JOBS", { retention: "workqueue", max_msgs: 25 });
     await stage.publish("JOBS.new", "new", 5);
-    assert.match(await stage.expect(3, "undo", "JOBS", "--append", "--yes"), /WRONG: "JOBS" has reached max_msgs, so/);
+    assert.match(
+      await stage.expect(3, "undo", "JOBS", "--append", "--yes"),
+      /Action required: "JOBS" has reached max_msgs, so/,
+    );
   });
 
   it("MG-47: so does a consumer that is gone afterwards", widens, async () => {
@@ -334,7 +349,10 @@ describe("the surroundings of an undo", () => {
     const callback = (): void => void jsRequest(stage.nc, "CONSUMER.DELETE.GONE.work");
     // The receipts are made after the consumers were noted, and several requests before the end.
     stage.nc.subscribe("$JS.API.STREAM.CREATE.GONE_relight_appended", { max: 1, callback });
-    assert.match(await stage.expect(3, "undo", "GONE", "--yes", "--append"), /WRONG: consumer "work" is gone/);
+    assert.match(
+      await stage.expect(3, "undo", "GONE", "--yes", "--append"),
+      /Action required: consumer "work" no longer exists/,
+    );
   });
 
   it("MG-47: so does a mirror that is ahead of the stream of an append", widens, async () => {
@@ -347,7 +365,10 @@ describe("the surroundings of an undo", () => {
     await stage.create("NEW");
     await stage.publish("NEW.new", "new", 2);
     const said = await stage.expect(3, "undo", "NEW", "--append", "--yes");
-    assert.match(said, /warning: its copy "NEW_COPY" has seen sequence 20.*WRONG: its copy "NEW_COPY"/s);
+    assert.match(
+      said,
+      /warning: downstream stream "NEW_COPY" has already reached sequence 20.*Action required: downstream stream "NEW_COPY"/s,
+    );
   });
 
   it("says that appended jobs are gone again, and brings them back with --to", widens, async () => {
@@ -359,7 +380,10 @@ describe("the surroundings of an undo", () => {
     await purgeStream(stage.nc, "Q");
     await stage.expect(0, "undo", "Q", "--append", "--yes");
     await purgeStream(stage.nc, "Q");
-    assert.doesNotMatch(await stage.expect(3, "undo", "Q", "--append", "--dry-run"), /back already/);
+    assert.doesNotMatch(
+      await stage.expect(3, "undo", "Q", "--append", "--dry-run"),
+      /Already restored by an earlier append/,
+    );
     await stage.expect(0, "undo", "Q", "--append", "--yes", "--to", moment);
     assert.deepEqual(await stage.texts("Q"), old);
   });
@@ -384,8 +408,8 @@ describe("the surroundings of an undo", () => {
       const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
       const all = (value: string) => Object.fromEntries(keys.map((key) => [key, value]));
       const cases = [
-        ["short", 1, /200 keys may get too old a value: 200 later writes.*--at (\S+Z)/],
-        ["long", 5, /200 keys will get a value from just before the deletion.*--at (\S+Z)/],
+        ["short", 1, /200 keys may be restored to an outdated value, because 200 writes.*--at (\S+Z)/],
+        ["long", 5, /200 keys will be restored to a value written just before the deletion.*--at (\S+Z)/],
       ] as const;
       for (const [name, history, warning] of cases) {
         const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });
@@ -427,7 +451,7 @@ describe("copies on a server that tests the headers of a message again", () => {
     const refused = { subject: "S.a", payload: "x", headers: [["Nats-Expected-Stream", "S"]] } as const;
     await publishAll(stage.nc, Array(100).fill(refused));
     const said = await stage.expect(3, "undo", "S", "--append", "--yes");
-    assert.match(said, /WRONG: its mirror "S_COPY" has stopped at message \d+, which has/);
+    assert.match(said, /Action required: mirror "S_COPY" is stuck at message \d+, which has/);
   });
 });
 
@@ -448,8 +472,7 @@ it(
     await createStream(stage.nc, { name: "FAR", mirror: { name: "WHOLE" }, max_msgs: 1 });
     await eventually(async () => assert.equal((await stage.info("FAR")).state.last_seq, 41));
     const said = await stage.expect(3, "undo", "conf", "--yes");
-    for (const name of ["LATE", "FAR"])
-      assert.ok(said.includes(`"${name}" has stopped at message 42, which has`), said);
+    for (const name of ["LATE", "FAR"]) assert.ok(said.includes(`"${name}" is stuck at message 42, which has`), said);
 
     await purged(stage, "S");
     const transforms = [{ src: "S.new", dest: "copy" }];
@@ -470,7 +493,7 @@ describe("the copies of an interest stream", { concurrency: true }, () => {
       await purgeStream(stage.nc, "S");
       await createStream(stage.nc, { name: "MIRROR", mirror: { name: "S" } });
       await createStream(stage.nc, { name: "SOURCE", sources: [{ name: "S" }] });
-      assert.match(await stage.expect(0, "undo", "S", "--yes"), /keeps its messages for 3 min/);
+      assert.match(await stage.expect(0, "undo", "S", "--yes"), /messages are retained for 3 min/);
       const fresh = await stage.publish("S.new", "new", 10);
       await answer(stage.nc, await fetchMessages(stage.nc, "S", "work", 30));
       for (const name of ["MIRROR", "SOURCE"])
@@ -493,7 +516,7 @@ describe("room that other streams have reserved", () => {
       await purgeStream(stage.nc, "S");
       await stage.create("R", { max_bytes: store - 5 * mebibyte });
       const fresh = await stage.publish("S.new", "new", 80, 100_000);
-      assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
+      assert.match(await stage.expect(1, "undo", "S", "--yes"), /of unreserved max_file_store.*nothing was changed/s);
       await stage.expect(0, "undo", "S", "--yes", "--append");
       assert.deepEqual(
         [await stage.texts("S"), await stage.streamNames()],
@@ -509,7 +532,7 @@ describe("room that other streams have reserved", () => {
     await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
     await purged(stage, "S");
     await stage.create("R", { max_bytes: store });
-    assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
+    assert.match(await stage.expect(1, "undo", "S", "--yes"), /of unreserved max_file_store.*nothing was changed/s);
   });
 
   for (const version of testedVersions(["2.15"], "2.10")) {
@@ -539,5 +562,8 @@ it("MG-47: on 2.10, the plan names a work queue that the swapped stream copies",
   await using stage = await UndoStage.start({ version: "2.10" });
   await stage.create("WQ", { retention: "workqueue" });
   await purged(stage, "ALL", { sources: [{ name: "WQ" }] });
-  assert.match(await stage.expect(0, "undo", "ALL", "--dry-run"), /warning: "WQ" may keep the jobs/);
+  assert.match(
+    await stage.expect(0, "undo", "ALL", "--dry-run"),
+    /warning: "WQ" may fill up, because it may retain jobs/,
+  );
 });

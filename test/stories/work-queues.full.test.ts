@@ -68,7 +68,7 @@ describe("the page about work queues, after a purge", () => {
     await manual.backUp();
 
     const output = await manual.stage.expect(3, "undo", "JOBS", "--yes");
-    assert.match(output, /Cannot tell whether JOBS was purged. Nothing was changed./);
+    assert.match(output, /Cannot determine whether JOBS was purged\. No changes were made\./);
     await manual.paste(`${commandsIn(output).find((command) => command.includes("--at"))} --yes`);
     assert.deepEqual(await manual.stage.texts("JOBS"), backlog);
   });

@@ -24,7 +24,7 @@ async function drain(scene: Scene): Promise<readonly string[]> {
   for (const name of leaving) {
     await scene.measure(`drain ${name}`, async () => {
       const said = await scene.relight(`cluster apply ${system} --drain ${name} --yes`, 3);
-      if (!said.includes(`${name} is empty`)) throw new Error(`${name} was not emptied:\n${said}`);
+      if (!said.includes(`${name} is drained`)) throw new Error(`${name} was not emptied:\n${said}`);
     });
     await scene.measure(`remove ${name}`, async () => {
       await cluster.node(name).terminate("SIGTERM");
