@@ -33,7 +33,7 @@ describe("a backup whose backup.json was edited", () => {
     const settled = { max_age: 864000000000000000, retention: "limits", storage: "file", compression: "zstd" };
     assert.deepEqual(settleConfigValues(typed, options), settled);
     for (const wrong of [{ retention: "limits." }, { storage: "on disk" }, { max_bytes: "9007199254740993" }]) {
-      assert.throws(() => settleConfigValues(wrong, options), /f\.json, line 3: ".*has to be/);
+      assert.throws(() => settleConfigValues(wrong, options), /f\.json, line 3: ".*must be/);
     }
   });
 
@@ -53,7 +53,7 @@ describe("a backup whose backup.json was edited", () => {
       '"metadata":{"a":1}',
       '"max_msg_size":4294967296',
     ]) {
-      assert.throws(() => read(wrong), /f, line 2: ".*has to be/);
+      assert.throws(() => read(wrong), /f, line 2: ".*must be/);
     }
   });
 

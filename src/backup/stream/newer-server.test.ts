@@ -19,7 +19,7 @@ import { whyNoSnapshots } from "./why-no-snapshots.ts";
 const tool = "relight test";
 const messages = [1, 2, 3].map((sequence) => ({ name: "a", sequence, time: BigInt(Date.now()) * 1_000_000n }));
 const nextMagic = packS2(archiveV2({ messages }).with(7, "2".charCodeAt(0)), { compress: false });
-const unsupported = { code: "ARCHIVE_UNSUPPORTED", exitCode: 1, message: /newer than this Relight/ };
+const unsupported = { code: "ARCHIVE_UNSUPPORTED", exitCode: 1, message: /newer than this version of Relight/ };
 
 describe("an archive of a newer server", () => {
   it("is replaced by single messages if it looks damaged, but not that of a known server", () => {

@@ -38,7 +38,7 @@ it("forget says what keeps more than the policy, and how to end it", () => {
   const text = render([summary("A", 0, ["held", "followed moments"]), summary("B", 0, ["before a loss"])]);
   assert.match(text, /Held snapshots retain additional backups of APP\/A\.\n.*relight release ID/);
   assert.match(text, /Unresolved data loss .* APP\/B\.\n.*relight release APP\/B/);
-  assert.match(text, /--keep-moments 0/);
+  assert.match(text, /--keep-point-in-time 0/);
 });
 
 it("forget suggests releasing a last backup only if its stream is gone", () => {

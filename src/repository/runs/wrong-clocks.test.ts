@@ -156,7 +156,7 @@ describe("a repository whose clock is wrong for a while", () => {
     assert.match((await backUp(year)).clockWarning ?? "", /the storage clock/);
     await copySnapshots(repository, target, { tool });
     await story.server.session.api.request(`STREAM.PURGE.${stream}`);
-    assert.match((await backUp()).clockWarning ?? "", /dated 1 snapshot in the future/);
+    assert.match((await backUp()).clockWarning ?? "", /found 1 snapshot with a future timestamp/);
     await copySnapshots(repository, target, { tool });
     for (const one of [repository, target]) {
       await forgetSnapshots(one, { last: 1 });

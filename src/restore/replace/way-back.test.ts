@@ -99,7 +99,10 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       const { result, left } = await replace(session, { storage: "memory" }, [messages(10), messages(5)]);
       await session.api.deleteStream("ALL");
       assert.equal(left, 10, errorOf(result));
-      assert.match(result.status === "restored" ? String(result.done.outcome.notes) : "", /the time of the restore/);
+      assert.match(
+        result.status === "restored" ? String(result.done.outcome.notes) : "",
+        /republished with new timestamps/,
+      );
     });
 
     it("is refused if the account has no room for max_bytes and the safety backup together", async () => {
