@@ -2,20 +2,19 @@ import { catalogue, ExitCode } from "../../src/errors.ts";
 import { table } from "./markdown.ts";
 
 const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
-  ok: "success, proven if the command promises that",
-  failed: "failed or refused; no unfinished result is left, or the message names it",
-  usage: "the command line, a context or a credentials file is invalid; nothing was done",
+  ok: "Success, including any verification that the command performs",
+  failed: "The command failed or was rejected. The message lists any partial results",
+  usage: "Invalid command line, context or credentials file. Nothing was changed",
   incomplete:
-    "a part is missing: some streams failed or did not answer, a damaged backup was salvaged in part, a backed-up stream was left incomplete by a killed restore, or a cluster needs a person",
-  noRepository: "there is no repository",
-  locked: "another run of Relight is working on the same cluster or file",
-  wrongKey: "the key does not fit the repository",
-  damaged: "a backup is truncated, damaged or contradictory",
-  unreachable:
-    "the server, JetStream, the stream or the store cannot be reached, the user has no permission, or backups are archived",
-  drillFailed: "a drill did not recover everything",
-  diverged: "the source has another history than the backups",
-  cancelled: "cancelled by Ctrl-C, SIGTERM or an AbortSignal",
+    "Incomplete: some streams failed or did not respond, a backup was partially salvaged, a backed-up stream is incomplete after a killed restore, or a cluster requires manual action",
+  noRepository: "Repository not found",
+  locked: "Another Relight process is using the same cluster or file",
+  wrongKey: "Wrong repository password or key",
+  damaged: "A backup is truncated, damaged or inconsistent",
+  unreachable: "The server, JetStream, stream or storage is unreachable, permission was denied, or backups are archived",
+  drillFailed: "A drill failed",
+  diverged: "The source's history differs from the backups",
+  cancelled: "Cancelled by Ctrl-C, SIGTERM or an AbortSignal",
 };
 
 /** Renders docs/errors.md from the error catalogue. */
@@ -34,9 +33,9 @@ export function renderErrors(): string {
 
 <!-- Generated from src/errors.ts by: npm run docs -->
 
-Branch on codes, never on text: texts can change between releases. The library throws \`RelightError\`, which has
-\`code\`, \`exitCode\`, \`message\`, \`hint\`, \`context\` (plain values: stream, path, offset, the server's error number) and
-\`cause\`. The command line prints the message and the hint on stderr. With \`--json\` its last line on stdout is
+Match on error codes, because messages can change between releases. The library throws \`RelightError\`, with
+\`code\`, \`exitCode\`, \`message\`, \`hint\`, \`context\` (plain values: stream, path, offset, server error number) and
+\`cause\`. The CLI prints the message and hint to stderr. With \`--json\`, the last line on stdout is:
 
 \`\`\`json
 {"type":"summary","command":"stream backup","ok":false,"exit_code":1,"error":{"code":"STREAM_NOT_FOUND","exit_code":1,"message":"...","hint":"...","context":{}}}
@@ -44,12 +43,12 @@ Branch on codes, never on text: texts can change between releases. The library t
 
 ## Exit codes
 
-${table(["exit code", "meaning"], exits)}
+${table(["Exit code", "Meaning"], exits)}
 
 ## Codes
 
-An error can have a better hint than this table, when more is known about its cause.
+An error may include a more specific hint when its cause is known.
 
-${table(["code", "exit code", "meaning", "hint"], errors)}
+${table(["Code", "Exit code", "Meaning", "Hint"], errors)}
 `;
 }
