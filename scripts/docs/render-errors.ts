@@ -11,7 +11,8 @@ const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
   locked: "Another Relight process is using the same cluster or file",
   wrongKey: "Wrong repository password or key",
   damaged: "A backup is truncated, damaged or inconsistent",
-  unreachable: "The server, JetStream, stream or storage is unreachable, permission was denied, or backups are archived",
+  unreachable:
+    "The server, JetStream, stream or storage is unreachable, permission was denied, or backups are archived",
   drillFailed: "A drill failed",
   diverged: "The source's history differs from the backups",
   cancelled: "Cancelled by Ctrl-C, SIGTERM or an AbortSignal",

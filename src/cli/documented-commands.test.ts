@@ -8,7 +8,8 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 const program = buildProgram();
 const flagsOf = (command: Command): readonly string[] =>
   command.options.flatMap(({ long, short }) => [long ?? "", short ?? ""]);
-const everyFlag = new Set(everyCommand(program).flatMap(flagsOf));
+const helmFlags = ["--set"];
+const knownFlags = new Set([...everyCommand(program).flatMap(flagsOf), ...helmFlags]);
 const { scripts } = JSON.parse(readProjectFile("package.json")) as {
   readonly scripts: Readonly<Record<string, string>>;
 };
@@ -45,7 +46,7 @@ function codeIn(text: string): { readonly spans: readonly string[]; readonly lin
 
 describe("commands in the README and docs/", () => {
   for (const page of documentedPages()) {
-    it(`${page} names commands, flags and scripts that there are`, () => {
+    it(`${page} uses only existing commands, flags and scripts`, () => {
       const { spans, lines } = codeIn(readProjectFile(page));
       const typed = [...spans, ...lines];
       const faults = typed.filter((code) => code.startsWith("relight ")).map(faultOf);
@@ -54,7 +55,7 @@ describe("commands in the README and docs/", () => {
       assert.deepEqual(
         [
           ...faults.filter((fault) => fault !== undefined),
-          ...flags.filter((flag) => !everyFlag.has(flag)),
+          ...flags.filter((flag) => !knownFlags.has(flag)),
           ...called.filter((name) => scripts[name] === undefined),
         ],
         [],
@@ -62,7 +63,7 @@ describe("commands in the README and docs/", () => {
     });
   }
 
-  it("are told from those that there are not", () => {
+  it("detects unknown commands and flags", () => {
     assert.equal(faultOf("relight stream backup ORDERS ./orders --force --json | tail -1"), undefined);
     assert.equal(faultOf("relight stream back ORDERS"), "stream has no command back");
     assert.equal(faultOf("relight cluster status --gone n1"), "status has no --gone");
