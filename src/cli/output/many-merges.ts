@@ -39,7 +39,9 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   const notes = done.flatMap(({ plan: { stream, merge }, outcome }) =>
     [...orderResultLines(merge?.consumers ?? []), ...outcome.notes].map((text) => ({ stream, text })),
   );
-  for (const note of [...manyMergesWarnings(skipped), ...foldedRemarks(notes)]) printText(`  note: ${note}\n`);
+  // The plan shows only the streams that change, so the warnings about the others appear here.
+  for (const warning of manyMergesWarnings(skipped)) printText(`  warning: ${warning}\n`);
+  for (const note of foldedRemarks(notes)) printText(`  note: ${note}\n`);
   for (const { plan, outcome } of done)
     printText(
       faultLines(outcome, `${plan.stream}: `)

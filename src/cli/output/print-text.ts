@@ -25,7 +25,8 @@ export function holdText(): void {
 export const isHoldingText = (): boolean => held !== undefined;
 
 /** How reports begin a line that asks for attention. Going by the printed words, no new report can be overlooked. */
-const attention = /^ *(?:warning:|Warnings:|WARNING|NOTE |Lost:|Next steps:|Action required:|hint:)/m;
+const attention =
+  /^ *(?:warning:|Warnings:|WARNING|NOTE |Lost:|Next steps:|Action required:|hint:|Skipped .* with accepted damage$)/m;
 
 /** Drops the text of a command that went well, unless it warns of something. */
 export function dropHeldText(): void {
