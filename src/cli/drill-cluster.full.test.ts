@@ -117,7 +117,7 @@ describe("relight drill cluster", () => {
 
   it("ends with 130 for Ctrl-C, and leaves no server and no file", async () => {
     const { child, output } = start();
-    while (!output.text.includes("Load it")) {
+    while (!output.text.includes("Creating test streams")) {
       assert.equal(child.exitCode, null, output.text);
       await sleep(50);
     }
@@ -125,7 +125,7 @@ describe("relight drill cluster", () => {
     child.kill("SIGINT");
     const [code] = (await once(child, "close")) as [number];
     assert.equal(code, 130, output.text);
-    assert.match(output.text, /the drill was cancelled; its servers were stopped, and its files were removed/);
+    assert.match(output.text, /the drill was cancelled; its test servers and temporary files were removed/);
     assert.deepEqual(readdirSync(scratch), []);
     assert.deepEqual(serversIn(scratch), []);
   });

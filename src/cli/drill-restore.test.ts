@@ -44,7 +44,7 @@ describe("relight drill restore", () => {
     assert.equal((await runRelight(story.directory, add)).code, 0);
     const { code, stderr } = await runRelight(story.directory, ["drill", "restore", "--password-file", other]);
     assert.equal(code, 12);
-    assert.match(stderr, /this key can write and list backups, but a drill has to read their messages/);
+    assert.match(stderr, /cannot run a drill with a write-only key/);
   });
 
   it("ends with 130 for Ctrl-C, and leaves no server and no file", async () => {
@@ -53,11 +53,11 @@ describe("relight drill restore", () => {
     child.stdout?.on("data", (text: string) => {
       output += text;
       // At once, because the drill takes less than a second from here.
-      if (!child.killed && /Restore into/.test(output)) child.kill("SIGINT");
+      if (!child.killed && /Restoring to/.test(output)) child.kill("SIGINT");
     });
     const { code, stderr } = await ended;
     assert.equal(code, 130, stderr);
-    assert.match(stderr, /the drill was cancelled; its server was stopped, and its files were removed/);
+    assert.match(stderr, /the drill was cancelled; its test server and temporary files were removed/);
     assert.deepEqual(await readdir(scratch), []);
     assert.deepEqual(serversIn(scratch), []);
   });

@@ -107,7 +107,11 @@ describe("a drill of a site with copies across accounts and domains", () => {
     assert.deepEqual(drilled.streams.map(({ stream, messages }) => `${stream} ${messages}`).sort(), [
       ...["CARTS 5", "ORDERS 30", "ORDERS 34", "SALES 20", "TILL 20"],
     ]);
-    assert.ok(drilled.streams.some(({ notes }) => notes.includes("it went on copying, up to sequence 34")));
+    assert.ok(
+      drilled.streams.some(({ notes }) =>
+        notes.includes("the stream received new messages from its origin during the drill (up to sequence 34)"),
+      ),
+    );
     assert.equal(drilled.site.accounts, 3);
     assert.deepEqual(
       drilled.site.unproven.filter((text) => !text.includes("leaf nodes")),
@@ -121,8 +125,11 @@ describe("a drill of a site with copies across accounts and domains", () => {
 
   it("without keys restores the same, and says what it has not proven", async () => {
     const { stdout } = await drill(site, 0, "");
-    assert.match(stdout, /not proven\n.*your keys open the accounts.*\n.*user of the system account/);
-    assert.match(stdout, /✓ SHOP@leaf\/TILL.*Everything came back: 3 accounts, 5 streams, 109 messages/s);
+    assert.match(
+      stdout,
+      /Not tested by this drill\n.*your signing keys work.*\n.*your system account credentials work/,
+    );
+    assert.match(stdout, /✓ SHOP@leaf\/TILL.*Drill passed: restored 5 streams in 3 accounts \(109 messages\)/s);
     assert.equal(contacts, 0);
   });
 
@@ -131,13 +138,13 @@ describe("a drill of a site with copies across accounts and domains", () => {
     await cp(site.signingKeys, keys, { recursive: true });
     await rm(seedPath(keys, site.account("AUDIT").signingKey.getPublicKey()));
     const { stdout } = await drill(site, 15, keysOf(site, keys));
-    assert.match(stdout, /✗ AUDIT@hub\/ORDERS.*\n.*not restored: no key below/);
-    assert.match(stdout, /THE DRILL FAILED: 1 of 5 streams/);
+    assert.match(stdout, /✗ AUDIT@hub\/ORDERS.*\n.*restore failed: no signing key/);
+    assert.match(stdout, /Drill failed: 1 of 5 streams/);
   });
 
   it("does not begin with a user of another account in the place of the system account's", async () => {
     const { stderr } = await drill(site, 14, `--system-creds ${await site.credsFile("SHOP")}`);
-    assert.match(stderr, /refuse the user of the system account/);
+    assert.match(stderr, /rejected the system account credentials/);
   });
 
   it("in shards reports each stream once", async () => {
@@ -163,7 +170,7 @@ describe("a drill of a site", () => {
     await site.halt();
     assert.match(
       (await drill(site, 0, keysOf(site))).stdout,
-      /Restore into 3 nats-servers.*✓ TIERED\/ORDERS +10 messages/s,
+      /Restoring to 3 test servers.*✓ TIERED\/ORDERS +10 messages/s,
     );
   });
 
@@ -175,6 +182,6 @@ describe("a drill of a site", () => {
     await site.halt();
     const { streams, site: found } = drilledIn(await drill(site, 15, "--json"));
     assert.deepEqual(streams.map(({ differences }) => differences.length).sort(), [0, 1]);
-    assert.deepEqual(found.differences, ["VAULT/SECRETS: the site has it, but no backup has it"]);
+    assert.deepEqual(found.differences, ["VAULT/SECRETS: the stream exists on the site but has no backup"]);
   });
 });

@@ -60,7 +60,7 @@ describe("the steps that erase a message", () => {
     await run(source, "backup", "--repack", "-s", server.server.url);
     assert.equal((await deletedIn(source)).messages, 1);
     const { stdout } = await runRelight(server.directory, ["stats", ...opened(source)]);
-    assert.match(stdout, /Deleted Messages: 1\n +Of Streams: \$G\/S \(1\)/);
+    assert.match(stdout, /Deleted Messages: 1\n +By Stream: \$G\/S \(1\)/);
     // The log goes once a snapshot is clearly later than its last change.
     await eventually(async () => {
       await run(source, "backup", "-s", server.server.url);

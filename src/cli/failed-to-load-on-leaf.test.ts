@@ -17,7 +17,7 @@ const accounts = `system_account: SYS, accounts {
 }`;
 
 const urlOf = (port: number | undefined): string => `nats://app:app@127.0.0.1:${port}`;
-const warning = /may only have failed to load/;
+const warning = /may have failed to load/;
 
 describe("a stream that failed to load on a leaf node without the system account", () => {
   it("gets a warning that outlasts backups", () =>
@@ -59,12 +59,12 @@ describe("a stream that failed to load on a leaf node without the system account
 
       await leaf.terminate("SIGTERM");
       await eventually(() => assert.rejects(requestLeaf("INFO")));
-      assert.match(await relight(14, "undo", "ORDERS", ...throughHub), /domain "edge" .* leaf connection/);
+      assert.match(await relight(14, "undo", "ORDERS", ...throughHub), /domain "edge" .* leaf node connection/);
       const allAccounts = ["--all-accounts", "--context", hubContext, ...system];
       assert.match(await relight(3, "backup", ...allAccounts), /--exclude '\*@edge\/\*'/);
       const list = await relight(3, "undo", ...allAccounts);
       assert.match(list, /The check is incomplete/);
-      assert.doesNotMatch(list, /No stream has lost anything/);
+      assert.doesNotMatch(list, /Nothing to undo|No data loss detected/);
 
       await writeFile(join(leaf.storeDirectory, "jetstream/APP/streams/ORDERS/meta.inf"), "");
       await leaf.launch();

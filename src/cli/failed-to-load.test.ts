@@ -12,9 +12,9 @@ import { openRepository } from "../library/backup-repository.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
-const refusal = /stream "ORDERS" failed to load; its files are still on the server's disk/;
+const refusal = /failed to load stream "ORDERS", but the stream's files are still on disk/;
 const location = /On server n1, copy <store_dir>\/jetstream\/APP\/streams\/ORDERS to/;
-const warning = /may only have failed to load/;
+const warning = /may have failed to load/;
 
 describe("a stream that failed to load", () => {
   for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
@@ -33,7 +33,7 @@ describe("a stream that failed to load", () => {
       assert.match(backup, refusal);
       assert.match(backup, /restart the server with the correct key/);
       assert.match(backup, location);
-      assert.doesNotMatch(backup, /relight undo|no longer in the account/);
+      assert.doesNotMatch(backup, /relight undo|no longer exists on the server/);
       assert.match(await scene.run(1, "status", "-r", scene.path("repository")), /failed to load/);
       const list = await scene.relight(0, "undo", ...systemFlags);
       assert.match(list, /Failed to load \(not deleted\): ORDERS/);
@@ -91,7 +91,7 @@ describe("a stream that failed to load", () => {
 
     assert.match(await scene.relight(16, "backup"), warning);
     const list = await scene.relight(0, "undo");
-    assert.match(list, /ORDERS disappeared after .* may only have failed to load/);
+    assert.match(list, /ORDERS disappeared after .* may have failed to load/);
     assert.match(list, /OTHER was deleted/);
     // The backup has recorded a deletion, which must not override the health check.
     assert.match(await scene.relight(1, "undo", "ORDERS", "--yes", ...systemFlags), refusal);
@@ -136,7 +136,7 @@ describe("a stream that failed to load", () => {
     await scene.restartWithKey("correct key");
     await agent.says("alarm-ended", /APP\/ORDERS failed to load/);
     assert.deepEqual(
-      agent.lines.filter(({ text }) => /vanished|no longer in the account/.test(text)),
+      agent.lines.filter(({ text }) => /disappeared|no longer exists on the server/.test(text)),
       [],
     );
   });

@@ -71,21 +71,24 @@ describe("following in trouble", () => {
       ...[`server: ${server.url}`, `creds: ${brief}`, "repository: other", `listen: ${port}`, "lose at most: 5s"],
       ...quiet,
     ]);
-    const named = /trouble with [^\n]*\/S: nothing was stored since [^\n]*Cause: [^\n]*expired/i;
+    const named = /stalled for [^\n]*\/S: no changes saved since [^\n]*expired/i;
     await follower.says(named);
-    await statusSays(directory, /stored nothing of .*\/S since .*Cause: .*expired/i);
+    await statusSays(directory, /backup of .*\/S has been stalled since .*expired/i);
     await agent.says("following", named);
     const health = await fetch(`http://127.0.0.1:${port}/healthz`);
     assert.match(await health.text(), named);
     assert.deepEqual([health.status, (await fetch(`${health.url}?strict`)).status], [200, 503]);
-    assert.match((await agent.says("alarm")).text, /Cause: .*(expired|connection|answered|did not name the account)/i);
+    assert.match(
+      (await agent.says("alarm")).text,
+      /Cause: .*(expired|connection|answered|did not report an account name)/i,
+    );
     const stopped = await agent.stop();
-    assert.match(stopped.stdout, /lacks the last changes of [^"]*\/S: [^"]*expired/i);
+    assert.match(stopped.stdout, /failed to back up the latest changes to [^"]*\/S: [^"]*expired/i);
     assert.equal(stopped.code, 3);
 
     creds("brief");
-    await follower.says(/following goes on for .*\/S/);
-    await statusSays(directory, /^1 stream is safe/);
+    await follower.says(/continuous backup resumed for .*\/S/);
+    await statusSays(directory, /^1 stream is protected/);
     assert.equal((await follower.stop()).code, 0);
   });
 
@@ -101,13 +104,13 @@ describe("following in trouble", () => {
     using follower = startFollower(directory, ["-r", join(directory, "repository"), "-s", url]);
     await follower.says(/SINGLE is polled/);
     await cluster.node(lost).kill();
-    await follower.says(/trouble with [^\n]*SINGLE: nothing was stored since [^\n]*Cause: "SINGLE" does not answer/);
-    await statusSays(directory, /stored nothing of .*\/SINGLE since/);
+    await follower.says(/stalled for [^\n]*SINGLE: no changes saved since [^\n]*: stream "SINGLE" is not responding/);
+    await statusSays(directory, /backup of .*\/SINGLE has been stalled since/);
     const nc = await connect(resolveConnectionSettings({ server: url, context: false }, {}));
     const [ack] = await eventually(() => publishAll(nc, [{ subject: "GOOD" }]));
     await nc.close();
     const { code, stderr } = await follower.stop();
-    assert.match(stderr, /relight: the repository lacks the last changes of [^ ]*\/SINGLE: /);
+    assert.match(stderr, /relight: failed to back up the latest changes to [^ ]*\/SINGLE: /);
     assert.deepEqual([code, (await stateOf(repository, "GOOD")).entry.lastSequence], [3, ack?.seq]);
   });
 
@@ -125,7 +128,7 @@ describe("following in trouble", () => {
     ]);
     await follower.says(/Q is polled/);
     await story.publish("Q", 3);
-    await follower.says(/trouble with A\/Q: nothing was stored since [^\n]*Cause: [^\n]*MSG\.GET\.Q/);
+    await follower.says(/stalled for A\/Q: no changes saved since [^\n]*MSG\.GET\.Q/);
     assert.equal((await follower.stop()).code, 3);
   });
 
@@ -192,7 +195,7 @@ describe("following in trouble", () => {
       await publishAll(nc, [{ subject: "S" }, { subject: "LAST" }]);
       const { code, stdout, stderr } = await follower.stop();
       // The end has a time limit. A slow machine may not get to LAST, and must then say so.
-      const lacks = /lacks the last changes of \$G\/BIG( and \$G\/LAST)?: /.exec(stdout + stderr);
+      const lacks = /failed to back up the latest changes to \$G\/BIG( and \$G\/LAST)?: /.exec(stdout + stderr);
       assert.ok(lacks, stdout + stderr);
       assert.equal(code, 3);
       await has("S", 23);

@@ -50,7 +50,7 @@ describe("relight backup --follow", () => {
     assert.equal((await session.api.streamInfo("S")).state.messages, 105);
     await story.publish("S", 5);
     await has("S", 110);
-    assert.match(await relight("undo", "-s", server.url), /No stream has lost anything/);
+    assert.match(await relight("undo", "-s", server.url), /Nothing to undo/);
 
     const moments: string[] = [];
     for (const value of ["one", "two", "three", "four"]) {
@@ -60,10 +60,10 @@ describe("relight backup --follow", () => {
     }
     await has("KV_B", 4);
     assert.match(await relight("cat", "latest", "KV_B", "k", "--at", moments[1] ?? ""), /^two"[^\n]*\n$/);
-    assert.match(await relight("find", "KV_B"), /\bone\b.*in no snapshot.*\bfour\b/s);
-    assert.match(await relight("snapshots"), /^Followed changes: .* to /m);
-    assert.match(await relight("stats"), /Followed Changes.* in \d+ objects/);
-    assert.doesNotMatch(await undo("KV_B", "--to", moments[2] ?? ""), /warning|in no backup/);
+    assert.match(await relight("find", "KV_B"), /\bone\b.*not in a snapshot.*\bfour\b/s);
+    assert.match(await relight("snapshots"), /^Continuous backup: .* to /m);
+    assert.match(await relight("stats"), /Continuous Backup.* in \d+ objects/);
+    assert.doesNotMatch(await undo("KV_B", "--to", moments[2] ?? ""), /warning|not backed up|missing from both/);
     assert.deepEqual(await bucket.values(), { k: "three" });
 
     await session.api.deleteStream("S");
@@ -98,7 +98,7 @@ describe("relight backup --follow", () => {
         await eventually(() => assert.match(said, /S is polled/));
         isDown = true;
         await story.nc.request("S", "one", { timeout: 60_000 });
-        await eventually(() => assert.match(said, /trouble with the store: .* has taken nothing since/));
+        await eventually(() => assert.match(said, /problem with the store: no write to .* has succeeded since/));
       }
       await eventually(() => assert.ok(refused.some((key) => !key.includes("logs/"))));
       const began = performance.now();
@@ -106,7 +106,7 @@ describe("relight backup --follow", () => {
       const { code, stderr } = await ended;
       assert.ok(performance.now() - began < 60_000, "it has waited for the store");
       assert.equal(code, isFirst ? 130 : 14);
-      assert.match(stderr, isFirst ? /cancelled/ : /relight: .* lacks the last changes of \$G\/S\n/);
+      assert.match(stderr, isFirst ? /cancelled/ : /relight: .* the latest changes to \$G\/S are not backed up\n/);
     });
   }
 
@@ -129,11 +129,11 @@ describe("relight backup --follow", () => {
       const before = s3.requests.length;
       s3.fault = () => new Promise(() => {});
       await story.nc.request("S", "one", { timeout: 60_000 });
-      await agent.says("following", /has taken nothing/);
+      await agent.says("following", /no write to .* has succeeded/);
       await eventually(() =>
         assert.ok(s3.requests.slice(before).some(({ key, query }) => (query.get("prefix") ?? key).includes("leases/"))),
       );
-      assert.match((await agent.stop()).stdout, /"following: .* lacks the last changes of \$G\/S"/);
+      assert.match((await agent.stop()).stdout, /"following: .* the latest changes to \$G\/S are not backed up"/);
     },
   );
 
@@ -146,7 +146,7 @@ describe("relight backup --follow", () => {
     const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${port}`];
     const targets = ["drill: {every: never}", 'targets: {"KV_*": {lose at most: 50s}}'];
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...targets]);
-    await agent.says("following", /KV_B is followed/, 0);
+    await agent.says("following", /KV_B is backed up in real time/, 0);
     await story.publish("S", 5);
     await bucket.put("k", "one");
     await eventually(async () => assert.equal((await repository.log.read(() => true)).chains.size, 1), 200);

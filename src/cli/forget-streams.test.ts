@@ -56,13 +56,13 @@ describe("forget with retention per stream", () => {
 
     assert.match((await forget("--stream", "LEDGR", "--keep-last", "1")).stderr, /did you mean LEDGER\?/);
     const named = await forget("--stream", "LEDGER", "--keep-last", "1");
-    assert.match(named.stderr, /--stream overrides the configured retention/);
+    assert.match(named.stderr, /--stream overrides these longer retention rules/);
     assert.deepEqual(await countBackups(repository), { LEDGER: 1, LOGS: 2 });
 
     await using run = await Run.begin(repository);
     const streams = [...run.known.values()].flatMap((entry) => [entry, { ...entry, account: "OTHER" }]);
     await run.commit({ tool: "test", server: "", unexpected: [], streams });
-    await assert.rejects(resolveStreamNames(repository, ["LOGS"]), /several accounts or domains have a stream LOGS/);
+    await assert.rejects(resolveStreamNames(repository, ["LOGS"]), /LOGS exists in more than one account or domain/);
     assert.deepEqual(await resolveStreamNames(repository, ["OTHER/LOGS"]), ["OTHER/LOGS"]);
   });
 

@@ -86,7 +86,7 @@ describe("streams that were lost together", () => {
     assert.deepEqual([refused.code, (await incidents(story)).length], [2, 2]);
     const pasted = await pasteIntoShell(directory, commandsIn(refused.stderr).at(-1) ?? "", {});
     assert.equal(pasted.code, 0, refused.stderr + pasted.stderr);
-    assert.match(await printed(story, "release", "--lost", incident), /of 1 stream, with 3 messages: \$G\/A/);
+    assert.match(await printed(story, "release", "--lost", incident), /of 1 stream \(3 messages\): \$G\/A/);
   });
 
   it("are undone on the page with one plan, or released by a person whom the repository records", async () => {
@@ -96,14 +96,14 @@ describe("streams that were lost together", () => {
     await lose(story, ["A", "B", "C"]);
     await story.backUp();
     const [incident = ""] = await incidents(story);
-    assert.match(await printed(story, "release", "--lost", incident, "--dry-run"), /of 3 streams, with 9 messages/);
+    assert.match(await printed(story, "release", "--lost", incident, "--dry-run"), /of 3 streams \(9 messages\)/);
     await using reader = await PageClient.ofStory(story, ["backup"]);
     await reader.post("/api/release", { incident, confirm: "3 streams" }, 403);
     await using page = await PageClient.ofStory(story, ["restore"]);
     await page.post("/api/release", { incident, confirm: "2 streams" }, 400);
     await page.ended(await page.post<JobDocument>("/api/release", { account: "$G", stream: "A", confirm: "A" }));
     const [change] = await listChanges(story.repository);
-    assert.deepEqual([change?.user, change?.what], ["alice", "Release of the loss of $G/A"]);
+    assert.deepEqual([change?.user, change?.what], ["alice", "Accept data loss in $G/A"]);
 
     const { plan, confirm } = await page.post<RestorePlanDocument>("/api/undo/plan", { incident });
     await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm }));

@@ -82,7 +82,7 @@ async function connectTo(servers: string, options: ConnectionOptions = {}): Prom
 
 /** The MiB that a failed command says it has kept. */
 function keptBy({ code, stdout, stderr }: RelightRun): number {
-  const [, mebibytes] = /kept for the next backup: ([\d.]+) MiB of \S*S\b/.exec(stdout + stderr) ?? [];
+  const [, mebibytes] = /saved for the next backup: ([\d.]+) MiB of \S*S\b/.exec(stdout + stderr) ?? [];
   return Number(mebibytes ?? assert.fail(`exit code ${code}\n${stdout}${stderr}`));
 }
 

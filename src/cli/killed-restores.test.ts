@@ -46,7 +46,7 @@ describe("a restore of many streams that is killed", { skip: process.platform ==
 
     const again = await runRelight(newHost(story), command);
     assert.equal(again.code, 0, again.stderr);
-    assert.match(again.stderr, /Continuing the restore of .*, which finished 3 streams/);
+    assert.match(again.stderr, /Resuming the restore started at .* \(3 streams already restored\)/);
     const counts = await Promise.all(names.map(async (name) => (await session.api.streamInfo(name)).state.messages));
     assert.deepEqual(counts, [13, 10, 10, 10]);
     assert.deepEqual(await story.store.list("restores/"), []);
@@ -72,7 +72,7 @@ describe("a restore of many streams that is killed", { skip: process.platform ==
     );
     const notices = async (): Promise<number> => (await listReports(story.repository, "restore-under-way")).length;
     assert.equal(await notices(), 1);
-    assert.match((await runRelight(directory, [...restore, "-s", server.url])).stdout, /"A" is restored already/);
+    assert.match((await runRelight(directory, [...restore, "-s", server.url])).stdout, /"A" \(already restored\)/);
     assert.equal(await notices(), 0);
   });
 });

@@ -49,7 +49,7 @@ describe("a command with little memory", { skip: process.platform !== "linux" },
         const refused = await pasteIntoShell(directory, `${merge} --yes`, tight);
         const said = `${refused.stdout}${refused.stderr}`;
         assert.equal(refused.code, 3, said);
-        assert.match(said, /lacks the memory for a plan of the [\d,]+ keys/);
+        assert.match(said, /not enough memory to plan the restore of [\d,]+ changed keys/);
         assert.equal((await session.api.streamInfo("ORDERS")).state.messages, 5);
         const [advice] = /NODE_OPTIONS=\S+\d/.exec(said) ?? assert.fail(said);
         const planned = await pasteIntoShell(directory, `export ${advice}; ${merge} --dry-run`, tight);

@@ -22,11 +22,11 @@ describe("a repository whose key is lost", () => {
     const identity = (index: number): readonly string[] => ["--identity", story.path(`key-${index}`)];
 
     // A recipient whom nobody could be is refused before anything is made.
-    assert.match(await relight(2, "init", ...place, "--recipient", `${own}x`), /not a public age key/);
+    assert.match(await relight(2, "init", ...place, "--recipient", `${own}x`), /not a valid age public key/);
     await relight(0, "init", ...place, "--recipient", String(own), "--recipient", String(safe));
     await relight(0, "backup", ...place, ...identity(0), "-s", story.server.url);
-    assert.match(await relight(12, "snapshots", ...place), /opens only with an age key\n.*--identity/);
-    assert.match(await relight(12, "snapshots", ...place, ...identity(2)), /only with another age key/);
+    assert.match(await relight(12, "snapshots", ...place), /requires an age key\n.*--identity/);
+    assert.match(await relight(12, "snapshots", ...place, ...identity(2)), /a different age key is required/);
     await relight(0, "restore", "latest", "ORDERS", "--as", "COPY", ...place, ...identity(1), "-s", story.server.url);
     assert.equal((await story.session.api.streamInfo("COPY")).state.messages, 64);
   });

@@ -26,7 +26,7 @@ it("--quiet prints nothing on a good day, and all on a bad one", async () => {
   assert.match(await stage.expect(0, "backup", "--quiet", "--json"), /"summary"/);
   await purgeStream(stage.nc, "S");
   assert.match(await stage.expect(16, "backup", "--quiet"), /relight undo .\$G\/S/);
-  assert.match(await stage.expect(2, "backup", "--quiet", "--follow"), /runs until it is stopped/);
+  assert.match(await stage.expect(2, "backup", "--quiet", "--follow"), /not supported by long-running commands/);
 });
 
 it("--quiet prints the report of a restore that ends with 0 and has a warning", async () => {
@@ -36,7 +36,7 @@ it("--quiet prints the report of a restore that ends with 0 and has a warning", 
   const replace = ["restore", "latest", "LATER", "--if-exists", "replace", "--safety-snapshot", "--quiet"];
   assert.doesNotMatch(await stage.expect(0, ...replace), /Restored/);
   await stage.publish("LATER.new", "new", 1);
-  assert.match(await stage.expect(0, ...replace), /held snapshot.*1 live message leaves the stream/s);
+  assert.match(await stage.expect(0, ...replace), /previous state as snapshot.*deletes 1 existing message/s);
 });
 
 it("no output speaks of sites while there is only one", async () => {

@@ -25,9 +25,9 @@ async function followSteps(site: MqttSite, steps: string): Promise<void> {
   await site.paste(3, steps);
   await site.restart();
   await whenLed(site);
-  assert.match(await site.relight(0, "undo"), /No stream has lost/);
+  assert.match(await site.relight(0, "undo"), /Nothing to undo/);
   await site.assertWorks();
-  assert.match(await site.relight(0, "undo"), /No stream has lost/);
+  assert.match(await site.relight(0, "undo"), /Nothing to undo/);
   await site.relight(0, "backup");
   await site.relight(0, "status");
 }
@@ -87,7 +87,7 @@ describe("the server's MQTT", () => {
     await site.fill();
     await site.relight(0, "backup");
     const replace = (streams: string) => site.relight(1, "restore", "latest", streams, "--if-exists", "replace");
-    assert.match(await replace("$MQTT_sess"), /only be restored together/);
+    assert.match(await replace("$MQTT_sess"), /must be restored together/);
     await using _visitor = await site.connect("visitor");
     assert.match(await replace("$MQTT_*"), /clients are connected/);
     await site.relight(0, ...merge);
@@ -99,6 +99,6 @@ describe("the server's MQTT", () => {
     await request(site, "STREAM.PURGE.$MQTT_sess");
     await site.relight(0, "backup");
     await site.restart({ loseDisks: true });
-    assert.match(await site.relight(3, "restore", "latest"), /belong to no MQTT session/);
+    assert.match(await site.relight(3, "restore", "latest"), /orphaned consumers \(no MQTT session\)/);
   });
 });

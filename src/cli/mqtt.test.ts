@@ -12,7 +12,7 @@ describe("the server's MQTT", () => {
       await visitor.subscribe("news", 1);
       await site.relight(0, "backup");
     }
-    assert.match(await site.relight(0, ...merge), /"\$MQTT_sess" exists and was left as it is/);
+    assert.match(await site.relight(0, ...merge), /"\$MQTT_sess" \(already exists\)/);
     await site.relight(0, "backup");
     assert.doesNotMatch(await site.relight(0, "undo"), /MQTT/);
 
@@ -25,8 +25,9 @@ describe("the server's MQTT", () => {
     await site.restart({ mqtt: false });
     const keptAway = Math.floor(Date.now() / 1_000) * 1_000;
     const result = await site.paste(3, steps);
-    assert.match(result, /WRONG: MQTT does not work until the server has been restarted/);
-    const [, until] = /\$MQTT_msgs: anything .* and (.*) \(after the backup, before the restore\)/.exec(result) ?? [];
+    assert.match(result, /Action required: .*MQTT will not work until you restart the server/);
+    const [, until] =
+      /\$MQTT_msgs: any messages .* and (.*) \(after the backup, before the restore\)/.exec(result) ?? [];
     assert.ok(Date.parse(until ?? "") >= keptAway, `MQ-9: ${result}`);
     await site.restart();
     assert.doesNotMatch(await site.relight(0, "undo"), /MQTT/);

@@ -74,7 +74,7 @@ describe("a cluster without a meta leader", () => {
       const plain = await backup(survivorUrl);
       assert.equal(plain.code, 3, plain.stdout + plain.stderr);
       assert.match(plain.stdout, /cannot list streams \(no meta leader\)/);
-      assert.match(plain.stdout, /FAILED {2}REMOTE.*\n(?:.*\n)*NOTE {4}ORDERS: these consumers do not answer.*: audit/);
+      assert.match(plain.stdout, /FAILED {2}REMOTE.*\n(?:.*\n)*NOTE {4}ORDERS: consumers did not respond.*: audit/);
       const expected = { ORDERS: "7 audit ship", JOBS: "7", REMOTE: "5", REPLICATED: "5" };
       assert.deepEqual(await latestBackups(), expected);
 
@@ -102,7 +102,7 @@ describe("a cluster without a meta leader", () => {
       await agent.says("backup");
       assert.deepEqual(await latestBackups(), { ...expected, ORDERS: "8 audit ship", NAMED: "1", SURVEYED: "1" });
       const status: StatusJson = JSON.parse((await relight("status", "-r", path, "--json")).stdout);
-      assert.match(status.headline.join(" "), /could not reach .*the meta leader/);
+      assert.match(status.headline.join(" "), /Could not reach .*the meta leader/);
       const unhealthy = status.streams.filter(({ state }) => state !== "safe").map(({ stream }) => stream);
       assert.deepEqual(unhealthy, ["REMOTE", "REPLICATED"]);
     });

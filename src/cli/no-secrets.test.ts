@@ -23,7 +23,7 @@ before(async () => {
 });
 after(() => site.stop());
 
-function assertHidden({ code, stdout, stderr }: RelightRun, says = /a path was expected/): void {
+function assertHidden({ code, stdout, stderr }: RelightRun, says = /expected a path/): void {
   const output = stdout + stderr;
   assert.notEqual(code, 0, output);
   assert.match(output, says);
@@ -31,7 +31,7 @@ function assertHidden({ code, stdout, stderr }: RelightRun, says = /a path was e
     assert.ok(!output.includes(secret.slice(-40, -10)), output);
 }
 
-it("says that a path was expected, and does not repeat what it was given", async () => {
+it("says that expected a path, and does not repeat what it was given", async () => {
   const run = (...args: string[]): Promise<RelightRun> => runRelight(site.directory, args);
   const check = ["check", "-r", join(site.directory, "repository"), "-s", site.url];
   for (const flag of ["--creds", "--nkey", "--account-creds", "--tlsca", "--context"]) {

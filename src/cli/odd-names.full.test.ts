@@ -133,7 +133,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
       }
       for (const { stream, cure } of told()) {
         const [undo = "", release = assert.fail(cure)] = commandsIn(cure);
-        assert.match(await paste(`${undo} --dry-run`), /3 messages come back/);
+        assert.match(await paste(`${undo} --dry-run`), /3 messages will be restored/);
         const [restore = assert.fail(release)] = /relight restore .*/.exec(await paste(`${release} --dry-run`)) ?? [];
         await paste(restore);
         assert.equal((await server.session.api.streamInfo(`${stream}_BEFORE`)).state.messages, 3);

@@ -169,7 +169,7 @@ describe("the pages on permissions: a user with only the documented permissions"
       }
       assert.notEqual(run.code, 0, `${missing} is not needed`);
       const [family = ""] = missing.split(/ORDERS|\*|>/);
-      assert.ok((run.stdout + run.stderr).includes(`may not publish to "${family}`), run.stdout + run.stderr);
+      assert.ok((run.stdout + run.stderr).includes(`cannot publish to "${family}`), run.stdout + run.stderr);
     });
   }
 

@@ -66,7 +66,7 @@ it("goes on with the other accounts of a cluster that deletes, expires and revok
   const [followed, worked] = await Promise.all([follower.ended, agent.stop()]);
   // Nobody can tell whether the refused accounts have more messages.
   assert.deepEqual([followed.code, worked.code], [3, 3]);
-  assert.match(followed.stderr, /EXPIRED.*the server refuses the user now/);
+  assert.match(followed.stderr, /EXPIRED.*the server no longer accepts the credentials/);
 
   const { stdout } = await relight(3, "backup", site.flags);
   assert.match(stdout, /^ok +GOOD\/S: 5 messages$[\s\S]*JWT has expired[\s\S]*revokes all users/m);

@@ -32,7 +32,7 @@ describe("the remaining commands", { concurrency: true }, () => {
     await outputOf("init", ...repository);
     assert.match(await outputOf("key", "list", ...repository), /password/);
     const { code, stderr } = await runRelight(home, ["drill", "verify-report", "5f1c9a02-0d6b7e9c", ...repository]);
-    assert.deepEqual([code, /no report of a drill with this signature/.test(stderr)], [13, true]);
+    assert.deepEqual([code, /no drill report found for this signature/.test(stderr)], [13, true]);
   });
 
   it("move replicas, watch a cluster, and remove its dead server", async () => {

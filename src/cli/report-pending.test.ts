@@ -22,5 +22,5 @@ it("a terminal shows the way back before a stream is replaced", async ({ mock })
     tool: "test",
   });
   const text = written.mock.calls.map((call) => call.arguments[0]).join("");
-  assert.match(text, /get it back with:\s+relight stream restore \S+before-restore/);
+  assert.match(text, /recover the stream with:\s+relight stream restore \S+before-restore/);
 });

@@ -15,7 +15,10 @@ describe("the commands of a repository", () => {
       const told = async (...key: string[]): Promise<string> =>
         (await runRelight(home, ["snapshots", ...place, ...key])).stderr;
       assert.doesNotMatch(await told(), /not encrypted/);
-      assert.match(await told("--password-command", "echo secret"), /warning: .* is not encrypted, although a key/);
+      assert.match(
+        await told("--password-command", "echo secret"),
+        /warning: a password or key was specified, but .* is not encrypted/,
+      );
     }));
 
   it("make one, back up, show, restore, verify, forget and prune, with JSON as schemas/repository.json has it", async () => {

@@ -28,7 +28,7 @@ describe("commands on a damaged repository", () => {
     assert.deepEqual((await relight(13, "snapshots", ...place)).damaged, [id]);
     const found = await runRelight(story.server.directory, ["find", "--limit", "1", "--json", ...place]);
     assert.deepEqual([found.code, JSON.parse(found.stdout).snapshots.last], [13, good]);
-    assert.match(found.stderr, /is damaged, and was not searched/);
+    assert.match(found.stderr, /is damaged and was skipped/);
     assert.deepEqual((await relight(0, "forget", "--keep-last", "1", ...place)).snapshots, [
       { id: good, kept: true, reasons: ["last"] },
       { id, kept: true, reasons: ["damaged"] },
@@ -90,7 +90,7 @@ describe("commands on a damaged repository", () => {
     assert.equal(commands.length, 1);
     assert.deepEqual((await relight(0, ...(commands[0] ?? []))).damages, []);
     assert.deepEqual(await story.repository.snapshots(), before);
-    assert.match(await status(), /BAD may not restore/, "the last backup still needs the pack");
+    assert.match(await status(), /BAD may not be restorable/, "the last backup still needs the pack");
     await story.backUp(await story.open());
     assert.doesNotMatch(await status(), /damaged/);
     await relight(0, "verify", "--read-data", ...place);

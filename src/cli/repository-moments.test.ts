@@ -17,9 +17,9 @@ describe("RP-41: what is not exact at a time between two backups", () => {
   let story: RepositoryStory;
   let at: string;
   const missing = /up to 1 message may be missing \(sequence 2\)/;
-  const purged = /up to 20 messages may have been gone at that time \(sequences 1 to 20\)/;
-  const broken = /object "file" is not whole: only 1 of its 2 chunks exist/;
-  const shared = /object "new" shares its chunks with "old"/;
+  const purged = /up to 20 messages that may not have existed at the specified time \(sequences 1 to 20\)/;
+  const broken = /object "file" is damaged: expected 2 chunks but found 1/;
+  const shared = /object "new" shares chunks with "old"/;
 
   before(async () => {
     story = await RepositoryStory.start("2.15", { encrypted: false });
@@ -112,7 +112,7 @@ describe("RP-41: what is not exact at a time between two backups", () => {
     const [outcomes, warnings] = await restore(at, { ifExists: "side-by-side" });
     assert.equal(outcomes, "busy behind,idle behind");
     assert.match(warnings, purged);
-    assert.match(warnings, /"busy" is set back to .* acknowledged up to 0; the next backup has 50/);
+    assert.match(warnings, /"busy" uses its position from .*\(ack floor 0\).*the ack floor in the next backup is 50/);
     assert.match(warnings, /"young" is missing/);
     const cut = { select: { lastSequence: 30 } };
     assert.equal(

@@ -38,11 +38,11 @@ describe("relight restore --if-exists replace", () => {
       assert.equal(code, 0, stderr);
       // The second time, "latest" is still the backup, and not the first safety snapshot.
       assert.equal(await messages(), 20);
-      const [, snapshot = ""] = /is in the held snapshot (\S+)/.exec(stdout) ?? [];
+      const [, snapshot = ""] = /Saved the previous state as snapshot (\S+)/.exec(stdout) ?? [];
       assert.ok((await heldSnapshots(repository)).has(snapshot), stdout);
 
       await server.session.api.deleteStream("ORDERS");
-      const [, command = ""] = /get it back with:\n +(.*)/.exec(stderr) ?? [];
+      const [, command = ""] = /recover the stream with:\n +(.*)/.exec(stderr) ?? [];
       const back = await pasteIntoShell(server.directory, command, {});
       assert.equal(back.code, 0, back.stderr);
       assert.equal(await messages(), 30);

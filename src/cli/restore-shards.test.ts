@@ -44,7 +44,7 @@ describe("restores in shards", () => {
     const names = await addStreams(story, 3);
     await together(story, 2, "backup");
     const areBack = await loseStreams(story, names);
-    assert.match((await exits(story, 0, "restore latest --dry-run --shard 0/4")).stdout, /would be created/);
+    assert.match((await exits(story, 0, "restore latest --dry-run --shard 0/4")).stdout, /will be created/);
     assert.deepEqual(await story.store.list("restores/"), []);
     const runs = await together(story, 4, "restore latest --json --first S1");
     assert.deepEqual(
@@ -53,7 +53,7 @@ describe("restores in shards", () => {
     );
     assert.equal((await story.store.list("restores/")).filter(({ name }) => name.includes("-part-")).length, 4);
     await areBack();
-    assert.match((await exits(story, 0, "restore latest --shard 2/4")).stdout, /is restored already/);
+    assert.match((await exits(story, 0, "restore latest --shard 2/4")).stdout, /\(already restored\)/);
 
     // That run has begun a plan, which must not outlast the next loss.
     for (const name of names) await story.publish(name, 1);
@@ -101,7 +101,7 @@ describe("restores in shards", () => {
       proxy.cut();
       await exits(story, 0, `${line} 1/2`);
       await story.backUp();
-      assert.match((await exits(story, 0, `${line} 0/2`)).stderr, /continues 2 of 4 streams/);
+      assert.match((await exits(story, 0, `${line} 0/2`)).stderr, /will resume restoring 2 of 4 streams/);
       await areBack();
     });
   }
@@ -112,10 +112,10 @@ describe("restores in shards", () => {
       await addPair(story, copy);
       const areBack = await loseStreams(story, ["ORIGIN", "COPY"]);
       const alone = await exits(story, 11, "restore latest --shard 1/2 --wait-for-shards 1s");
-      assert.match(alone.stderr, /"COPY" is not restored: .*shard 0\/2 has not begun/);
+      assert.match(alone.stderr, /failed to restore stream "COPY": .*shard 0\/2 has not started/);
       const waiting = startRelight(newHost(story), commandOf(story, "restore latest --shard 1/2"));
       await new Promise((resolve) => {
-        waiting.child.stderr?.on("data", (text: string) => text.includes("Waiting until") && resolve(text));
+        waiting.child.stderr?.on("data", (text: string) => text.includes("Waiting for shard") && resolve(text));
       });
       assert.deepEqual(await story.server.session.api.streamNames(), []);
       await exits(story, 0, "restore latest --shard 0/2");
@@ -141,7 +141,7 @@ describe("restores in shards", () => {
       for (const pack of packs.filter((one) => one !== record.pack)) await story.store.delete(`packs/${pack}`);
     await exits(story, 3, "restore latest --shard 0/2");
     const { stderr } = await exits(story, 3, "restore latest --shard 1/2 --wait-for-shards 1s");
-    assert.match(stderr, /shard 0\/2 could not restore its origin/);
+    assert.match(stderr, /shard 0\/2 failed to restore origin stream/);
     await exits(story, 2, "restore latest --restore-id x");
     await exits(story, 2, "restore latest --shard 2/2");
   });
@@ -156,9 +156,12 @@ describe("commands beside shards", () => {
     assert.deepEqual(summaryOf(await exits(story, 3, "verify --json")).late_shards, late);
     await exits(story, 3, "verify");
     await exits(story, 0, "verify --shard 0/3");
-    assert.match((await exits(story, 3, "restore latest --if-exists skip")).stderr, /shard 2\/3 .* may have none/);
+    assert.match(
+      (await exits(story, 3, "restore latest --if-exists skip")).stderr,
+      /shard 2\/3 .* may have no backups/,
+    );
     assert.deepEqual(summaryOf(await exits(story, 15, "drill restore --json")).late_shards, late);
-    assert.match((await exits(story, 15, "drill restore --shard 2/3")).stdout, /- shard 2\/3 has made no backup yet/);
+    assert.match((await exits(story, 15, "drill restore --shard 2/3")).stdout, /- shard 2\/3 has not run a backup yet/);
     await exits(story, 0, "drill restore --shard 0/3");
     await exits(story, 0, "backup --shard 2/3 --dry-run");
     await exits(story, 0, "backup --shard 2/3");

@@ -33,7 +33,7 @@ describe("relight setup", () => {
     await using agent = new AgentProcess(story.directory, story.path("agent.yaml"), [...settings, ...more]);
     await agent.says("verification");
     await agent.stop();
-    assert.match(await setUp("new"), /NOTE +retention: an agent has worked on this repository before/);
+    assert.match(await setUp("new"), /NOTE +retention: this repository was previously used by an agent/);
   });
 
   it("leads to a proven backup and a test alarm, and then commands need no flags", async () => {
@@ -44,7 +44,7 @@ describe("relight setup", () => {
     const setup = ["setup", "--yes", "-s", story.server.url, "-r", story.path("backups"), "--slack", hooks.url];
     const { changed, tried } = await json(0, ...setup);
     assert.equal(changed, true);
-    assert.match(JSON.stringify(tried), /1 stream, 64 messages.*1 of 1 stream restored/);
+    assert.match(JSON.stringify(tried), /1 stream, 64 messages.*restored 1 of 1 stream/);
     const testAlarms = (): number => hooks.calls.filter(({ body }) => body.includes("this is a test")).length;
     assert.equal(testAlarms(), 1);
 
@@ -67,7 +67,7 @@ describe("relight setup", () => {
 
     await purgeStream(story.nc, "ORDERS", {});
     const undone = await runRelight(story.directory, ["undo", "ORDERS", "--yes"]);
-    assert.ok(undone.stderr.includes(`from ${pathOf("relight.yaml")}`), undone.stderr);
+    assert.ok(undone.stderr.includes(`using ${pathOf("relight.yaml")}`), undone.stderr);
     assert.equal((await story.session.api.streamInfo("ORDERS")).state.messages, 64);
 
     assert.match(String(written["relight.yaml"]), /^site: \S+$/m);
@@ -95,7 +95,7 @@ describe("relight setup", () => {
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
     const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command '"$HOME"/page "$TEAM"'`;
     const dryRun = await setup(`${flags} --dry-run --limit-upload 1MiB`);
-    assert.match(dryRun.stdout, /NOTE +flags: --limit-upload: without effect.*Would write/s);
+    assert.match(dryRun.stdout, /NOTE +flags: --limit-upload: ignored.*Would create/s);
     const environment = story.path("relight/environment");
     mkdirSync(story.path("relight"), { recursive: true });
     // systemd skips this line.
@@ -104,12 +104,12 @@ describe("relight setup", () => {
       writeFileSync(story.path(`relight/${name}`), "of another program");
     const { code, stdout } = await setup(flags, { RELIGHT_CACHE: story.path("empty"), PATH: "/bin:/usr/bin" });
     assert.notEqual(code, 0);
-    assert.match(stdout, /FAILED {2}drill: a drill needs a nats-server 2.15 on this host.*\n +Copy that program/);
+    assert.match(stdout, /FAILED {2}drill: drills require nats-server 2.15.*\n +Add nats-server to PATH/);
     assert.match(
       stdout,
-      /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*again:\n +relight setup/s,
+      /FAILED {2}test alarm.*\n +These variables .* not in the service: PAGER_KEY\..*rerun setup:\n +relight setup/s,
     );
-    assert.match(stdout, /NOTE +web UI: another program listens on/);
+    assert.match(stdout, /NOTE +web UI: \S+ is already in use/);
     assert.doesNotMatch(stdout, /secret-key|paths\.conf|values\.yaml/);
     assert.equal(statSync(environment).mode & 0o077, 0);
     assert.ok(existsSync(story.path("relight/paths.conf")));
@@ -118,19 +118,22 @@ describe("relight setup", () => {
     const again = (await setup("", { TEAM: "new" })).stdout;
     assert.match(
       again,
-      /a different relight.service was there.*1 of 1 stream restored.*its own values of TEAM.*NOTE +service: it lacks PAGER_KEY/s,
+      /renamed the existing relight.service.*restored 1 of 1 stream.*differ between the service and this shell: TEAM.*NOTE +service: .* not in the service: PAGER_KEY/s,
     );
-    assert.doesNotMatch(again, /no nats-server|FAILED/);
+    assert.doesNotMatch(again, /not found on this host|FAILED/);
     appendFileSync(environment, "PAGER_KEY=secret-key\n");
     for (const flag of ["", "--test-alarm"]) {
       const later = await setup(flag, { TEAM: "new" });
       assert.equal(later.code, 0);
-      assert.match(later.stdout, /its own values of TEAM.*Only systemd reads .* too: .*TEAM.*PAGER_KEY/s);
+      assert.match(
+        later.stdout,
+        /differ between the service and this shell: TEAM.*Only the systemd service reads .* set these variables: .*TEAM.*PAGER_KEY/s,
+      );
     }
     assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");
     const unit = story.path("relight/relight.service");
     writeFileSync(unit, readFileSync(unit, "utf8").replace(/^ExecStart="/m, "$&/gone"));
-    assert.match((await setup("")).stdout, /FAILED +service: its unit starts \/gone/);
+    assert.match((await setup("")).stdout, /FAILED +service: the systemd unit runs \/gone/);
   });
 
   it("sets up all accounts, a second copy, a heartbeat and a user of the web UI", widens, async () => {
@@ -174,7 +177,7 @@ describe("relight setup", () => {
       readFileSync(at(`elsewhere/${name}`), "utf8"),
     );
     assert.ok(await isPassword(String(password).trim(), readUsers(String(users), "users").get("alice")));
-    assert.match(readFileSync(file, "utf8"), /^lose at most: 5s$.*allow:\s+- restore/ms);
+    assert.match(readFileSync(file, "utf8"), /^rpo: 5s$.*allow:\s+- restore/ms);
     assert.equal((await json(0, ...all)).changed, false);
     await json(2, ...all, "--web-user", "bob");
   });
@@ -184,14 +187,14 @@ describe("relight setup", () => {
     await using hooks = await startHooks();
     const given = ["setup", "-s", story.server.url, "-r", story.path("backups")];
     for (const [more, told] of [
-      [[], /there is no terminal/],
-      [["--yes", "-r", "sftp:backups"], /a repository must be/],
-      [["--yes", "--copy-to", "a", "--copy-to", "b"], /setup takes only one --copy-to/],
-      [["--yes", "--account-context", "shop"], /cannot have --account-context beside/],
-      [["--yes", "--rpo", "soon"], /"soon" is not a duration/],
-      [["--yes", "--copy-to", story.path("backups/inside")], /a place apart/],
+      [[], /setup requires a terminal/],
+      [["--yes", "-r", "sftp:backups"], /invalid repository location/],
+      [["--yes", "--copy-to", "a", "--copy-to", "b"], /--copy-to can only be specified once/],
+      [["--yes", "--account-context", "shop"], /--account-context cannot be combined with/],
+      [["--yes", "--rpo", "soon"], /expected a duration .* got "soon"/],
+      [["--yes", "--copy-to", story.path("backups/inside")], /must not overlap/],
       [["--yes", "--system-creds", story.path("missing.creds")], /missing.creds/],
-      [["--yes", "--alarm-command", "no-such-program"], /its program was not found/],
+      [["--yes", "--alarm-command", "no-such-program"], /command not found/],
       [["--yes", "--slack", `${hooks.url}/400?say=invalid_token`], /invalid_token/],
     ] as const) {
       const { code, stderr } = await runRelight(story.directory, [...given, ...more]);

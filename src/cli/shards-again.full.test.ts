@@ -24,7 +24,7 @@ describe("a restore in shards that follows an ended one", () => {
     await createStream(nc, empty);
     await story.publish("EMPTY", 3);
     const { stdout } = await exits(story, 3, "restore latest --shard 0/1");
-    assert.equal(stdout.match(/is restored already/g)?.length, 1, stdout);
+    assert.equal(stdout.match(/\(already restored\)/g)?.length, 1, stdout);
   });
 
   it("SH-11: merges a stream that a repeated shard has skipped", async () => {
@@ -53,7 +53,7 @@ describe("a stream that a backup has found gone", () => {
     await exits(story, 3, "restore latest --shard 0/2");
     for (const index of [0, 1]) {
       const { stderr } = await exits(story, 0, `restore latest --if-exists merge --yes --shard ${index}/2`);
-      assert.match(stderr, /Left out.*: S1/);
+      assert.match(stderr, /Skipped deleted streams: S1/);
     }
   });
 });
@@ -64,7 +64,7 @@ describe("a shard that has never run", () => {
     await addStreams(story, 5);
     await backUpShards(story, shardsOf(3).slice(0, 2));
     const { stderr } = await exits(story, 3, `restore ${await story.moment()} --if-exists skip`);
-    assert.match(stderr, /shard 2\/3 .* may have none/);
+    assert.match(stderr, /shard 2\/3 .* may have no backups/);
   });
 
   it("SH-7: is not hidden by the safety snapshot of a merge", async () => {

@@ -49,7 +49,7 @@ describe("an address that looks remote", () => {
       await Repository.init(await openStore(join(home, "b2:old")), undefined);
       const { code, stderr } = await pasteIntoShell(home, "relight snapshots -r b2:old", {});
       assert.equal(code, 0, stderr);
-      assert.match(stderr, /warning: .* is a directory on this host/);
+      assert.match(stderr, /warning: .* is a local directory/);
     }));
 });
 
@@ -60,7 +60,7 @@ describe("a password", () => {
       writeFileSync(file, "\ufeffcorrect horse \r\n\r\n");
       chmodSync(file, 0o644);
       const { stderr } = await runRelight(home, ["init", "-r", place, "--password-file", file]);
-      assert.match(stderr, /everybody on this host may read/);
+      assert.match(stderr, /is world-readable/);
       assert.ok(existsSync(join(place, "keys")));
       for (const password of ["correct horse", "\ufeffcorrect horse \r\n\r"])
         assert.ok((await Repository.open(await openStore(place), { password })).readsMessages);

@@ -80,7 +80,7 @@ for (const [name, start] of emulators) {
       await using first = new AgentProcess(server.directory, server.path("first.yaml"), settings(0));
       await first.says("backup");
       await using second = new AgentProcess(server.directory, server.path("second.yaml"), settings(1));
-      await second.says("waiting", /another agent works/);
+      await second.says("waiting", /another agent is active/);
       first.signal("SIGKILL");
       await second.says("working");
       assert.equal((await second.stop()).code, 0);
@@ -172,7 +172,7 @@ describe("relight with Azure", () => {
     const file = server.path("relight.yaml");
     writeFileSync(file, `server: ${server.server.url}\nrepository: ${address}\nlisten: ${await freePorts(1)}\n`);
     const { stdout } = await relight(server.directory, ["agent", "--config", file, "--check"], 3);
-    assert.match(stdout, /FAILED +repository: .*do not permit/);
+    assert.match(stdout, /FAILED +repository: .*access denied/);
   });
 
   it("gets a token for a workload identity", async () => {
@@ -199,7 +199,7 @@ describe("relight with Azure", () => {
         assert.doesNotMatch(stdout + stderr, /SECRET/);
       };
       process.env.AZURE_STORAGE_SERVICE_ENDPOINT = `${cloud.origin}/${azureAccount.name}`;
-      await says(/no credentials for it were found/);
+      await says(/no Azure credentials found/);
       Object.assign(process.env, {
         AZURE_TENANT_ID: "tenant",
         AZURE_CLIENT_ID: "client",
@@ -208,9 +208,9 @@ describe("relight with Azure", () => {
         NODE_EXTRA_CA_CERTS: tlsFile("ca.pem"),
       });
       writeFileSync(`${home}/token`, "SECRET-of-the-pod");
-      await says(/has no such container/);
+      await says(/container not found/);
       writeFileSync(`${home}/token`, "SECRET-of-another");
-      await says(/got no token.*AADSTS700211/);
+      await says(/failed to get an Azure access token.*AADSTS700211/);
     });
   });
 });

@@ -29,8 +29,8 @@ describe("what people type", () => {
       assert.equal(stderr.match(/^"(?:now|2h)" is .* local time, .* UTC/gm)?.length, 1, line);
       for (const one of stdout.trim().split("\n")) JSON.parse(one);
     }
-    assert.match((await relight("show", "99999d")).stderr, /a part of a snapshot's id.*\n.*no snapshot "99999d"/);
-    assert.match((await relight("snapshots")).stdout, /Z-\w+ +\d{4}-\d\d-\d\d [\d:]{8} UTC +\d+ \w+ ago/);
+    assert.match((await relight("show", "99999d")).stderr, /a partial snapshot ID.*\n.*snapshot "99999d" not found/);
+    assert.match((await relight("snapshots")).stdout, /Time \(UTC\).*Z-\w+ +\d{4}-\d\d-\d\d [\d:]{8} /s);
   });
 
   it("a mistyped stream gets a suggestion, and leaves no snapshot", async () => {
@@ -49,8 +49,8 @@ describe("what people type", () => {
   it("init takes the place as an argument, and warns of a lost key", async () => {
     const [recipient = ""] = (await story.holder()).recipients;
     const made = await run("init", story.server.path("new"), "--recipient", recipient);
-    assert.match(made.stdout, /^Made repository .*new\n/);
-    assert.match(made.stderr, /every backup is lost/);
+    assert.match(made.stdout, /^Created repository .*new\n/);
+    assert.match(made.stderr, /backups cannot be recovered without/);
     assert.equal((await relight("init", story.server.path("third"), "--no-encryption")).code, 2);
   });
 
@@ -59,7 +59,7 @@ describe("what people type", () => {
     cpSync(story.server.server.storeDirectory, copy, { recursive: true });
     for (const kind of ["stream", "account"]) {
       const { stderr } = await run(kind, "restore", copy, "--if-exists", "skip");
-      assert.match(stderr, /is a copy of a server's store.*\n.*relight archive convert \S+ OUT/);
+      assert.match(stderr, /is a copy of a nats-server store directory.*\n.*relight archive convert \S+ OUT/);
     }
     assert.equal((await run("archive", "convert", copy, out)).code, 0);
   });
@@ -67,14 +67,14 @@ describe("what people type", () => {
   it("status tells safe from wrong, and a restore ends with its warnings", async () => {
     const json = checkedJson(story.server.directory, () => "status");
     assert.equal((await json(0, "status", ...place)).state, "safe");
-    assert.match((await relight("status")).stdout, /^1 stream is safe\.\n/);
+    assert.match((await relight("status")).stdout, /^1 stream is protected\.\n/);
     const at = await story.moment();
     await story.server.session.api.request("STREAM.PURGE.ORDERS");
     await story.backUp();
     assert.equal((await json(1, "status", ...place)).state, "wrong");
     assert.match(
       (await relight("status")).stdout,
-      /^ORDERS has lost data\.\n.*ORDERS: .*\n.*Since .*\n.*relight undo \S*ORDERS\S* -r /,
+      /^Data loss in ORDERS\.\n.*ORDERS: .*\n.*Since .*\n.*relight undo \S*ORDERS\S* -r /,
     );
     await run("init", story.server.path("empty"), "--no-encryption");
     assert.equal((await json(3, "status", "-r", story.server.path("empty"))).state, "late");

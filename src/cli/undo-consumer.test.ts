@@ -67,7 +67,7 @@ describe("relight undo --consumer", () => {
       const home = await mkdtemp(story.server.path("home-"));
       const { stdout } = await runRelight(home, ["undo", "EVENTS", "--consumer", "ship", ...stage.flags]);
       const [, at = ""] =
-        /no longer has up to 6 messages[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
+        /Up to 6 messages cannot be delivered[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
       assert.equal((await runRelight(home, ["undo", "EVENTS", "--at", at, "--yes", ...stage.flags])).code, 0);
       assert.deepEqual(await scene.consumeAll("ship", 6), events.slice(4));
     },
@@ -105,7 +105,7 @@ describe("relight undo --consumer", () => {
     const { signal, stderr } = await runUntil({ after: "delete", requests: 0, isSent: true }, command);
     assert.equal(signal, "SIGKILL", stderr);
     const other = await scene.relight(1, "undo", "KILLED", "--consumer", "bill", "--yes");
-    assert.match(other.stderr, /in the middle of another undo/);
+    assert.match(other.stderr, /another undo or merge of .* has not finished/);
     await scene.relight(0, "undo", "KILLED", "--yes");
     assert.deepEqual(await scene.texts(), scene.sent.slice(18));
     assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20));
@@ -126,7 +126,7 @@ describe("relight undo --consumer", () => {
       await json(0, "undo", "PURGED", "--consumer", "ship", "--dry-run", ...stage.flags);
       assert.match(
         await scene.undoShip(),
-        /no longer has 5 messages[\s\S]*relight undo PURGED --at [\s\S]*Only in a backup:\n +PURGED: 25 messages/,
+        /5 messages cannot be delivered[\s\S]*relight undo PURGED --at [\s\S]*Not restored \(still in a backup\):\n +PURGED: 25 messages/,
       );
       assert.match((await scene.relight(16, "backup", "PURGED")).stdout, /relight undo .*PURGED/);
       assert.match((await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr, /consumers are .*ship/);

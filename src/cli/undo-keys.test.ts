@@ -64,9 +64,12 @@ describe("relight undo of buckets and object stores", () => {
     await kv.putAll({ "db.host": "bad", "db.new": "bad", other: "new" });
     await kv.delete("db.port");
     const asking = await run(0, "undo", "KV_conf");
-    assert.match(asking, /overwritten or deleted, add --at/);
+    assert.match(asking, /overwritten or deleted keys, pass --at/);
     assert.doesNotMatch(asking, /--at \d/);
-    assert.match(await run(2, ...undo), /changed back:\n +db\.host .*brought back:\n +db\.port .*then:\n +db\.new\n/s);
+    assert.match(
+      await run(2, ...undo),
+      /will be reverted:\n +db\.host .*will be restored:\n +db\.port .*will be deleted \(.*\):\n +db\.new\n/s,
+    );
 
     const result = await json(0, ...undo, "--yes");
     assert.ok(result.status === "restored" && result.safety_snapshot);
@@ -74,7 +77,7 @@ describe("relight undo of buckets and object stores", () => {
     const undone = { "db.host": "only in the history", "db.port": "1", other: "new" };
     assert.deepEqual(await kv.values(), undone);
     const last = await kv.lastSequence();
-    assert.match(await run(0, ...undo), /left as it is/);
+    assert.match(await run(0, ...undo), /no changes/);
     assert.equal(await kv.lastSequence(), last);
 
     // The next accident must not bring back what was undone.
@@ -93,7 +96,7 @@ describe("relight undo of buckets and object stores", () => {
     await kv.update({ max_msg_size: 200 });
     const result = await json(3, "undo", "KV_conf", "--yes");
     assert.deepEqual("keys" in result && result.keys?.left.map(({ key }) => key), ["large"]);
-    assert.match(await run(3, "undo", "KV_conf", "--yes"), /cannot be written:\n +large .*max_msg_size/);
+    assert.match(await run(3, "undo", "KV_conf", "--yes"), /cannot be restored:\n +large .*max_msg_size/);
     assert.deepEqual(await kv.values(), { small: "1" });
   });
 

@@ -44,19 +44,19 @@ describe("relight undo", () => {
     texts.push(...(await scene.publish(4)));
     assert.match(
       (await run("undo", ...flags)).stdout,
-      /^ORDERS lost messages after its backup of .*\n {2}relight undo ORDERS/,
+      /^ORDERS lost messages after the backup at .*\n {2}relight undo ORDERS/,
     );
     const asked = await run("undo", "ORDERS", ...flags);
     assert.match(
       asked.stdout,
-      /30 messages come back \(sequences 1 to 30\)\.\n {2}4 newer messages stay[\s\S]*errors for about/,
+      /30 messages will be restored \(sequences 1 to 30\)\.\n {2}4 newer messages will be kept[\s\S]*rejected for about/,
     );
     assert.deepEqual([asked.code, await scene.texts()], [2, texts.slice(30)]);
     const json = checkedJson(story.server.directory, () => "undo");
     await json(0, "undo", "ORDERS", "--yes", ...flags);
     assert.deepEqual([await scene.texts(), (await json(0, "undo", ...flags)).accidents], [texts, []]);
     const { stdout } = await run("restore", "latest", "ORDERS", "--as", "COPY", "--dry-run", ...flags);
-    assert.match(stdout, /30 messages[\s\S]*from before the undo or merge of .* --if-exists merge gets that too/);
+    assert.match(stdout, /30 messages[\s\S]*predates the undo or merge of .* --if-exists merge to include them/);
   });
 
   it("says which limit to raise if the stream has no room for what it has lost", widens, async () => {
@@ -66,7 +66,7 @@ describe("relight undo", () => {
     await scene.createAgain({ max_msgs: 10 });
     const texts = await scene.publish(10);
     const { code, stderr } = await run("undo", "FULL", "--yes", ...flags);
-    assert.match(stderr, /limits of "FULL" leave no room[\s\S]*Raise max_msgs/);
+    assert.match(stderr, /"FULL" without exceeding its limits[\s\S]*Raise max_msgs/);
     assert.notEqual(code, 0);
     assert.deepEqual(await scene.texts(), texts);
     await story.server.session.api.updateStream({ name: "FULL", subjects: ["FULL.>"], max_msgs: 20 });
@@ -92,7 +92,7 @@ describe("relight undo", () => {
     await removeTemporaryStreams(scene.nc);
     await scene.create();
     texts.push(...(await scene.publish(2)));
-    assert.match((await run("undo", ...flags)).stdout, /KILLED is in the middle of an undo or merge/);
+    assert.match((await run("undo", ...flags)).stdout, /KILLED has an unfinished undo or merge/);
     const { code, stderr } = await run(...words);
     assert.equal(code, 0, stderr);
     texts.push(...(await scene.publish(1)));
@@ -109,11 +109,11 @@ describe("relight undo", () => {
     await killedAt("delete", words);
     const { code, stderr } = await run(...words);
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /an undo or merge of "FROMDIR" began/);
+    assert.match(stderr, /an undo or merge of "FROMDIR" started/);
     texts.push(...(await scene.publish(1)));
     assert.deepEqual(await scene.texts(), texts);
     const again = await run(...words);
-    assert.match(again.stdout, /^Stream "FROMDIR" is left as it is: nothing comes back\.\n\nBack: nothing\.\n/);
+    assert.match(again.stdout, /^Stream "FROMDIR": no messages to restore\.\n\nRestored: none\n/);
     assert.equal(again.stderr, "");
   });
 });

@@ -36,7 +36,7 @@ it("an agent backs up, drills and serves its page after an upgrade has removed i
     await eventually(async () => assert.equal((await lastBackup(story.repository, "LARGE")).entry.messages, 20 * 64));
     writeFileSync(file, [...settings, "drill: {every: 7d}"].join("\n"));
     agent.child.kill("SIGHUP");
-    await eventually(() => assert.match(said, /"type":"drill".*everything came back/));
+    await eventually(() => assert.match(said, /"type":"drill".*drill passed/));
     assert.doesNotMatch(said, /ENOENT|Cannot find/);
   } finally {
     agent.child.kill();

@@ -23,12 +23,12 @@ describe("relight web", () => {
         runRelight(directory, ["web", "user", "alice", "--json"]),
       ]);
       assert.deepEqual([open.code, changes.code, user.code], [2, 0, 2]);
-      assert.match(open.stderr, /others can reach 0\.0\.0\.0, so people have to sign in/);
+      assert.match(open.stderr, /requires authentication, because 0\.0\.0\.0 is reachable from other hosts/);
       assert.match(changes.stdout, / alice +Restore of ORDERS: begun$/m);
       assert.match(changes.stdout, /ORDERS: done\n +One is back\.\n +Two is not\.$/m);
       new ShippedSchemas().check("web-changes", summaryOf(json));
       new ShippedSchemas().check("web", summaryOf(user));
-      assert.match(user.stderr, /there is no terminal to ask for a password on/);
+      assert.match(user.stderr, /a password is required, but stdin is not a terminal/);
     });
   });
 });
