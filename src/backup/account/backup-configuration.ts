@@ -144,7 +144,7 @@ async function backupOne(
     notes.push(...(await backupData(session, info, options, claim(configFileName.data(stream)))));
     if (info.config.storage === "memory") {
       notes.push(
-        "memory stream: relight account restore keeps memory storage, but extracting the .tgz manually converts the stream to file storage",
+        "this is a memory stream; relight account restore keeps memory storage, but extracting the .tgz manually converts the stream to file storage",
       );
     }
   }

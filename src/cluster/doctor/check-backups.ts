@@ -95,8 +95,8 @@ export const checkRegressions: Check = {
         title: "Some existing streams have lost messages.",
         evidence: texts("emptied", "went-back"),
         hint:
-          "Stop publishing to the affected streams. To see the recovery options, run: relight cluster plan " +
-          "--backups <dir>.",
+          "Stop publishing to the affected streams. " +
+          "To see the recovery options, run: relight cluster plan --backups <dir>.",
       }),
       ...finding("D10", "warning", {
         title: "Some streams are missing or were recreated, either manually or after losing all replicas.",

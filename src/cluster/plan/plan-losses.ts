@@ -277,8 +277,8 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
       view.rules.copiesAnewFromNewOrigins
         ? "Check the stream's message count 30 seconds after the restore. " +
             "If the count has doubled, set the source's opt_start_seq to the last sourced sequence plus 1 in a " +
-            "configuration file, and restore the stream from its own backup: relight stream restore <backup> " +
-            "--if-exists replace --config <file>."
+            "configuration file, and restore the stream " +
+            "from its own backup: relight stream restore <backup> --if-exists replace --config <file>."
         : "Check the stream's message count after the restore. " +
             "If the count has doubled, restore the stream from its own backup.",
       { target },
