@@ -28,7 +28,7 @@ describe("relight web", () => {
       assert.match(changes.stdout, /ORDERS: done\n +One is back\.\n +Two is not\.$/m);
       new ShippedSchemas().check("web-changes", summaryOf(json));
       new ShippedSchemas().check("web", summaryOf(user));
-      assert.match(user.stderr, /a password is required, but stdin is not a terminal/);
+      assert.match(user.stderr, /cannot prompt for a password without a terminal/);
     });
   });
 });
