@@ -96,7 +96,7 @@ it(
     const said = await stage.expect(3, "undo", bucket.stream, "--yes");
     assert.match(
       said,
-      /from its mirror "KV_far".*its copy "ALL" may have newer values.*WRONG: its mirror "KV_far" was ahead/s,
+      /from mirror "KV_far".*downstream stream "ALL" may have newer values.*Action required: mirror "KV_far" was ahead/s,
     );
     assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
   },
@@ -131,7 +131,7 @@ it("MG-47: a replacement names a mirror that still answers reads of the bucket w
   await bucket.put("host", "bad");
   await eventually(async () => assert.equal((await stage.info("COPY")).state.last_seq, 2));
   const said = await stage.expect(3, "restore", "latest", bucket.stream, "--if-exists", "replace", "--safety-snapshot");
-  assert.match(said, /WRONG: its mirror "COPY" has mirror_direct enabled and still contains messages newer/);
+  assert.match(said, /Action required: mirror "COPY" has mirror_direct enabled and still contains messages newer/);
 });
 
 for (const version of ["2.14", "2.15"] as const) {

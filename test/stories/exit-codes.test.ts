@@ -34,7 +34,7 @@ describe("the exit code tells a script what happened", { concurrency: 2 }, () =>
   });
 
   it("1: a stream that does not exist, and no directory appears", async () => {
-    assertFailed(await relight("stream", "backup", "NONE", story.path("none")), 1, /"NONE" was not found/);
+    assertFailed(await relight("stream", "backup", "NONE", story.path("none")), 1, /"NONE" not found/);
     assert.ok(!existsSync(story.path("none")));
   });
 
@@ -45,7 +45,7 @@ describe("the exit code tells a script what happened", { concurrency: 2 }, () =>
     assert.equal(summary.ok, false);
     assert.equal(summary.error.code, "STREAM_NOT_FOUND");
     assert.equal(summary.error.exit_code, 1);
-    assert.match(run.stderr, /was not found/);
+    assert.match(run.stderr, /"NONE" not found/);
   });
 
   it("1: an existing backup is not changed without --force", async () => {

@@ -91,7 +91,10 @@ for (const [version, counts] of Object.entries(clusters)) {
       });
       assert.ok(result?.status === "failed" && isRelightError(result.error, "RESTORE_FAILED"), JSON.stringify(result));
       assert.match(result.error.message, /no suitable peers/);
-      assert.match(result.error.hint, /No running server can host the stream. .*the tag nowhere.*--drop-placement/);
+      assert.match(
+        result.error.hint,
+        /No running server can host the stream. .*requires tag nowhere.*--drop-placement/,
+      );
       assert.deepEqual(await session.api.streamNames(), []);
     });
 

@@ -8,6 +8,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
+import { countText } from "../../src/text/text.ts";
 import { assertSameStream, compareStreams } from "../support/compare-streams.ts";
 import { restoreStreams } from "../support/flat-restores.ts";
 import { LiveModel } from "../support/live-model.ts";
@@ -211,7 +212,9 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10", "2.9"] : ["2.14"
       assert.ok(result?.status === "restored", JSON.stringify(result));
       const arrived = result.done.info.state.last_seq - original.info.state.last_seq;
       assert.equal(
-        result.done.outcome.notes.some((note) => note.startsWith(`${arrived} messages arrived after the restore`)),
+        result.done.outcome.notes.some((note) =>
+          note.startsWith(`${countText(arrived, "message")} arrived after the restore`),
+        ),
         arrived > 0,
       );
       const now = await readStream(story.nc, "DELTA");
