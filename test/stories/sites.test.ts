@@ -257,7 +257,7 @@ describe("two sites in one repository", () => {
 
     assert.match(
       await shared.ends(1, await shared.place("third"), "cluster plan"),
-      /no backups found for server third .*; the repository contains backups of prod and staging/,
+      /contains backups of prod and staging, but not of server third .*\n.*run: relight site move prod /,
     );
   });
 

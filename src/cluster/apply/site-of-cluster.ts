@@ -39,9 +39,7 @@ export async function siteOfCluster(
     "SITE_MISMATCH",
     `the repository contains backups of ${names}, but not of ${serversText(servers)}`,
     {
-      hint:
-        hintWith`Check the server URL and the repository. If site ${first.name} has moved to these servers, run: ` +
-        `${suggested`relight site move ${first.name}`}`,
+      hint: hintWith`Check the server URL and the repository. If site ${first.name} has moved to these servers, run: ${suggested`relight site move ${first.name}`}`,
     },
   );
 }
