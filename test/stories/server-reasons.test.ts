@@ -55,7 +55,7 @@ describe("reasons from the server", () => {
         await using small = await LocalServer.start({ version, maxFileStore: 10_000_000 });
         const run = await runRelight(home, ["stream", "restore", backup, "--server", small.url]);
         assert.equal(run.code, 1, run.stderr);
-        assert.match(run.stderr, /insufficient storage resources.*max_bytes: 50,000,000/);
+        assert.match(run.stderr, /insufficient storage resources.*reserves 50,000,000 bytes \(max_bytes\)/);
         assert.match(run.stderr, /hint: The server has insufficient storage for the stream.*Lower max_bytes/);
       }
     });

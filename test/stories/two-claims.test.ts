@@ -38,7 +38,7 @@ describe("a backup only adds", () => {
       await shared.ends(16, west, `backup ${named}`);
       assert.deepEqual((await idsOf(shared)).slice(0, -2), before);
       const spare = await shared.place("spare");
-      assert.match(await shared.ends(0, spare, "restore latest"), /two sets of servers identify as site prod/);
+      assert.match(await shared.ends(0, spare, "restore latest"), /two deployments claim to be site prod/);
       assert.deepEqual(await read(spare.url), [...real, ...later]);
       for (const place of [east, west]) await shared.ends(16, place, `undo ORDERS --yes ${named}`);
 
