@@ -105,7 +105,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
 
       const one = streamOf(probe, "ONE");
       assert.equal(one.leader, victim);
-      assert.equal(diagnoseStream(one, probe).reason, `one replica, on ${victim}`);
+      assert.equal(diagnoseStream(one, probe).reason, `1 replica on ${victim}`);
       assert.ok(isKnown(one.config) && one.config.allowDirect);
       assert.deepEqual(JSON.parse(JSON.stringify(probe)), probe, "it is plain JSON, and no key is undefined");
     });

@@ -161,7 +161,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.11", "2.12", "2
       await store.put("a", "small");
       await store.update({ max_bytes: 2000 });
       const { left } = await execute(await prepare(store, options));
-      assert.match(String(left[0]?.reason), /refused/);
+      assert.match(String(left[0]?.reason), /rejected by the server/);
       assert.deepEqual([await store.contents(), await store.orphans()], [{ a: "small" }, []]);
     });
   });

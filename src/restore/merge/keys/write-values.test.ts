@@ -163,7 +163,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.11", "2.12", "2
       assert.deepEqual(await kv.values(), { small: "1" });
       assert.match(
         left.map(({ key, reason }) => `${key}: ${reason}`).join("\n"),
-        /^filling: .*refused.*\nlarge: .*max_msg_size/,
+        /^filling: .*rejected.*\nlarge: .*max_msg_size/,
       );
       await kv.update({ max_msg_size: -1, max_bytes: -1, max_age: 100_000_000, duplicate_window: 100_000_000 });
       await eventually(async () => assert.deepEqual(await kv.values(), {}));
