@@ -39,7 +39,8 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
   await followHint(/recreated/);
   await isBackedUp(2_030);
   await purgeStream(server.nc, "ORDERS");
-  await followHint(/lost 2,030/);
+  // Either the audit event or the next backup reveals the purge.
+  await followHint(/2,030 messages removed|lost 2,030/);
   await isBackedUp(2_030);
 
   // What a merge leaves if it is killed after it has blocked the publishers.
