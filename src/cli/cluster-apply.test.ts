@@ -90,7 +90,7 @@ describe("relight cluster apply", () => {
       blocked.stdout,
       /all replicas would be lost\. APP\/ONE.*\nShow the remaining steps: relight cluster plan --gone n\d --system-user/s,
     );
-    assert.match(blocked.stdout, /^LEFT {2}No steps were completed\. /m);
+    assert.match(blocked.stdout, /^INCOMPLETE {2}No steps were completed\. /m);
     assert.deepEqual(await scene.members(), ["n1", "n2", "n3", "n4"]);
 
     assert.equal(planned.code, 0, planned.stdout);
@@ -102,7 +102,7 @@ describe("relight cluster apply", () => {
     writeFileSync(archive, bytes);
     const rotten = await scene.run("apply", ...words, "--backups", on.at("rotten"), "--yes");
     assert.equal(rotten.code, 3, rotten.stderr + rotten.stdout);
-    assert.match(rotten.stdout, /^LEFT {2}No steps were completed\. /m);
+    assert.match(rotten.stdout, /^INCOMPLETE {2}No steps were completed\. /m);
     assert.match(rotten.stdout, /backup: .*SHA-256 checksum mismatch: .*stream\.arc\.s2 /);
     assert.deepEqual(await scene.members(), ["n1", "n2", "n3", "n4"]);
 
