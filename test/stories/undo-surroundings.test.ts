@@ -192,7 +192,7 @@ describe("the surroundings of an undo", () => {
       const fresh = await stage.publish("FEED.new", "new", 1);
       await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), fresh));
       await stage.run("backup", "FEED");
-      assert.match(await stage.expect(1, "undo", "FEED", "--yes"), /only "DRAIN" reads the queue.*--append/s);
+      assert.match(await stage.expect(1, "undo", "FEED", "--yes"), /only consumed by "DRAIN".*--append/s);
       await stage.expect(0, "undo", "FEED", "--append", "--yes");
       await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), [...fresh, ...old]));
     },
