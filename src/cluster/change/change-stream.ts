@@ -138,7 +138,7 @@ function missingReplicas({ last }: ClusterObserver, step: PlanStep): readonly st
   const { alive, down } = livingPeers(stream, last);
   const { replicas } = stream.config;
   if (down.length === 0 && alive.length >= replicas) return [];
-  const dead = down.length > 0 ? ` (${nameList(down)} ${down.length === 1 ? "does" : "do"} not responding)` : "";
+  const dead = down.length > 0 ? ` (${nameList(down)} ${down.length === 1 ? "is" : "are"} not responding)` : "";
   return [
     `${stream.name} has ${alive.length} of ${replicas} replicas online${dead}. For the next step, run: relight ` +
       "cluster plan",
