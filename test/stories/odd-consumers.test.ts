@@ -64,7 +64,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.14")) {
         const run = await relight("stream", "restore", path, "-s", story.server.url, "--no-progress");
         assert.equal(run.code, 0, run.stderr);
         for (const name of names) {
-          assert.ok(run.stdout.includes(`consumer "${name}" is skipped: invalid name`), run.stdout);
+          assert.ok(run.stdout.includes(`consumer "${name}" is skipped: invalid consumer name`), run.stdout);
         }
         const { consumers, messages } = await readStream(story.nc, "ODD");
         assert.equal(messages.length, 10);
