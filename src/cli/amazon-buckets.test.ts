@@ -40,7 +40,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);
     s3.amazon.lifecycle = lifecycleRule("");
     s3.amazon.denied.add("s3:GetLifecycleConfiguration");
-    const rule = /the lifecycle rule "tidy up" expires objects by age/;
+    const rule = /lifecycle rule "tidy up" expires objects by age/;
     assert.match((await story.run(0, "init --no-encryption")).stderr, new RegExp(`^warning: ${rule.source}`));
     const copy = `s3://${s3.bucket}/copy`;
     await story.run(0, `init --no-encryption -r ${copy} --s3-endpoint ${s3.endpoint}`);
@@ -76,15 +76,15 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);
     s3.amazon.lifecycle = lifecycleRule("");
     const setup = `setup --yes -s ${story.server.server.url}`;
-    assert.match((await story.run(1, `${setup} --dry-run`)).stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
+    assert.match((await story.run(1, `${setup} --dry-run`)).stdout, /^FAILED +s3:\S+: lifecycle rule "tidy up"/m);
     assert.equal(s3.objects.size, 0);
     s3.amazon.denied.add("s3:GetLifecycleConfiguration");
     const { stdout } = await story.run(1, setup);
     assert.match(stdout, /^ok +backup: 1 stream/m);
-    assert.match(stdout, /^FAILED +s3:\S+: the lifecycle rule "tidy up"/m);
+    assert.match(stdout, /^FAILED +s3:\S+: lifecycle rule "tidy up"/m);
     assert.equal(stdout.match(/tidy up/g)?.length, 1, stdout);
     assert.match((await story.run(1, "status")).stdout, /will delete all backups.*"tidy up"/);
-    assert.match((await story.run(0, "backup --quiet")).stderr, /^warning: the lifecycle rule "tidy up"/m);
+    assert.match((await story.run(0, "backup --quiet")).stderr, /^warning: lifecycle rule "tidy up"/m);
 
     s3.amazon.lifecycle = lifecycleRule("other/");
     assert.equal((await story.run(0, "backup --quiet")).output, "");
