@@ -23,7 +23,10 @@ describe("a backup whose backup.json was edited", () => {
       assert.deepEqual([stored?.config?.max_msgs, stored?.config?.sealed], [-1, false]);
       writeFileSync(join(path, "backup.json"), text.replace('"-1"', '"many"'));
       await assert.rejects(readBackup(path), (error) => {
-        return isRelightError(error, "BACKUP_INVALID") && /line 1: "max_msgs" is "many"/.test(error.message);
+        return (
+          isRelightError(error, "BACKUP_INVALID") &&
+          /line 1: "max_msgs" must be an integer, but found "many"/.test(error.message)
+        );
       });
     }));
 
@@ -75,7 +78,7 @@ describe("a backup whose backup.json was edited", () => {
       writeFileSync(json, text.replace('"max_msgs": 10', '"max_msgs": 20'));
       await assert.rejects(readBackup(path), (error) => {
         return (
-          isRelightError(error, "BACKUP_INVALID") && /: max_msgs$/.test(error.message) && /--config/.test(error.hint)
+          isRelightError(error, "BACKUP_INVALID") && /: max_msgs\)$/.test(error.message) && /--config/.test(error.hint)
         );
       });
       // As the hint says, the changes do not matter if another configuration is passed.
