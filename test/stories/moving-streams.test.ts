@@ -83,7 +83,7 @@ for (const version of versions) {
       await story.fill("PUBLISHED", size);
       const result = await backUpDuring("PUBLISHED", () => publish("PUBLISHED", 100).then(() => {}));
       assert.deepEqual(kinds(result), ["published"]);
-      assert.match(result.manifest.moved[0] ?? "", /^100 messages arrived$/);
+      assert.match(result.manifest.moved[0] ?? "", /^100 messages published$/);
       const kept = await assertHoldsWhatStayed("PUBLISHED", count);
       assert.ok(kept.length >= count && kept.length <= count + 100);
     });
