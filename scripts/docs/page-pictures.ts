@@ -118,7 +118,7 @@ async function picturesOfDemo(directory: string): Promise<void> {
     await everyView(typed);
   }
   await demo.stop();
-  await page.getByRole("heading", { name: "Relight does not answer" }).waitFor();
+  await page.getByRole("heading", { name: "Relight is not responding" }).waitFor();
   await everyView("agent");
 }
 
