@@ -33,20 +33,20 @@ export function planStreamLosses(
   // From 2.10 on, a stream with discard "new" keeps its messages.
   const trims = config.discard !== "new" || !isAtLeast(version, 2, 10);
   const { max_msgs: most = -1, max_bytes: bytes = -1, max_msgs_per_subject: each = -1, max_age: age = 0 } = config;
-  if (trims && most > 0) deletes("max_msgs", all - most, `max_msgs ${most}`);
+  if (trims && most > 0) deletes("max_msgs", all - most, `setting max_msgs to ${most}`);
   if (!trims) losses.push(...refusesMore(info, config));
   if (trims && bytes > 0 && state.bytes > bytes) {
     const stay = Math.floor((bytes * all) / state.bytes);
-    deletes("max_bytes", all - stay, `max_bytes ${bytes}`, false);
+    deletes("max_bytes", all - stay, `setting max_bytes to ${bytes}`, false);
   }
-  deletes("max_msgs_per_subject", measured.overEach ?? 0, `max_msgs_per_subject ${each}`);
+  deletes("max_msgs_per_subject", measured.overEach ?? 0, `setting max_msgs_per_subject to ${each}`);
   if (measured.overEach === null) {
-    const text = `max_msgs_per_subject ${each} may delete messages (count unknown: too many subjects)`;
+    const text = `setting max_msgs_per_subject to ${each} may delete messages (count unknown: too many subjects)`;
     losses.push({ by: "max_msgs_per_subject", messages: null, text });
   }
-  deletes("max_age", measured.tooOld ?? 0, `max_age ${age / 1e9} s`);
+  deletes("max_age", measured.tooOld ?? 0, `setting max_age to ${age / 1e9} s`);
   if (measured.tooOld === null) {
-    const text = `max_age ${age / 1e9} s deletes older messages (count unknown: this user cannot read the messages over this connection)`;
+    const text = `setting max_age to ${age / 1e9} s deletes older messages (count unknown: this user cannot read the messages over this connection)`;
     losses.push({ by: "max_age", messages: null, text });
   }
   if (measured.outlived !== undefined) {

@@ -126,10 +126,10 @@ const differs = (field: string, before: StreamConfig, after: StreamConfig): bool
 function fixedFieldsRefusal(stream: string, fixed: readonly string[]): Refusal {
   return {
     code: "fixed",
-    text: `cannot change these settings on an existing stream: ${fixed.join("; ")}`,
+    text: `some settings cannot be changed on an existing stream (${fixed.join("; ")})`,
     hint:
       `Pass ${Flag.ifExists} replace to replace the stream after a safety backup. To keep the ` +
-      `current messages, back up the stream and restore it with the new settings: ${shellCommand`relight stream backup ${stream} ./now`}, then ` +
+      `current messages, first back up the stream: ${shellCommand`relight stream backup ${stream} ./now`}. Then apply the new settings with ` +
       `relight stream restore ./now --config <backup.json or stream_${stream}.json of this backup> ${Flag.ifExists} replace.`,
   };
 }

@@ -191,5 +191,7 @@ export const configurationSources = (streams: readonly StoredConfiguration[]): U
   streams.map(({ config, consumers, data }) => ({
     config,
     consumers: () => consumers,
-    note: data ? "messages were not restored (only the configuration of an existing stream is updated)" : undefined,
+    note: data
+      ? "the stream already exists, so only its configuration is updated. Messages were not restored"
+      : undefined,
   }));

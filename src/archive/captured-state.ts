@@ -77,7 +77,7 @@ export function rolledBackNotes(consumers: readonly ConsumerInfo[]): string[] {
     .filter((info) => info.num_ack_pending > 0)
     .map(
       (info) =>
-        `consumer "${info.name}" had ${countText(info.num_ack_pending, "unacknowledged message")}, which the server does not list individually. ` +
+        `consumer "${info.name}" had ${countText(info.num_ack_pending, "unacknowledged message")}, but the server does not report which. ` +
         `After a restore, messages will be redelivered from sequence ${info.ack_floor.stream_seq + 1}`,
     );
 }

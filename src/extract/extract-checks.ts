@@ -6,7 +6,7 @@ import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { ServerVersion } from "../jetstream/server-version.ts";
 import { versionRules } from "../jetstream/version-rules.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "../restore/plan/plan-checks.ts";
-import { countText } from "../text/text.ts";
+import { countText, timeText } from "../text/text.ts";
 import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
 import { storeRefusals } from "./store-refusals.ts";
@@ -194,7 +194,7 @@ function contentNotes({ facts, created, now }: ExtractSource, config: StreamConf
   if (facts.largestGap > hugeGap && until > now) {
     notes.push(
       `the stream has a gap of ${facts.largestGap} sequence numbers, which the server will scan on startup. ` +
-        `Start the server after ${new Date(until).toISOString()}`,
+        `Start the server after ${timeText(new Date(until).toISOString())}`,
     );
   }
   return notes;

@@ -28,7 +28,7 @@ export function bucketKind({ name, subjects, mirror }: BucketConfig): BucketKind
 export function mirrorNote({ name, mirror }: BucketConfig): string | undefined {
   if (!mirror) return undefined;
   return (
-    `${name} is a mirror of ${mirror.name}. The backup contains only the data mirrored up to that time, under the origin bucket's subjects. ` +
+    `${name} is a mirror of ${mirror.name}. The backup contains only the data that had been mirrored, stored under the subjects of ${mirror.name}. ` +
     `Back up ${mirror.name} as well.`
   );
 }

@@ -68,7 +68,7 @@ function placed(error: RelightError): string {
   const where = [
     ...(entry === undefined || error.message.includes(String(entry)) ? [] : [`in ${entry}`]),
     ...(offset === undefined || said(offset) ? [] : [`at byte ${offset} of the decompressed archive`]),
-    ...(encodedOffset === undefined || said(encodedOffset) ? [] : [`byte ${encodedOffset} of the file`]),
+    ...(encodedOffset === undefined || said(encodedOffset) ? [] : [`at byte ${encodedOffset} of the file`]),
   ];
   return where.length > 0 ? `${error.message} (${where.join(", ")})` : error.message;
 }

@@ -69,7 +69,7 @@ export function registerArchiveLookup(parent: Command): void {
           json: (found) => printJson(found),
           remarks: (found) => {
             const unknown = found.filter(({ value, original }) => value === original).map(({ value }) => value);
-            if (unknown.length > 0) printMessage(`not found in ${keyFile}: ${unknown.join(", ")}\n`);
+            if (unknown.length > 0) printMessage(`names not found in ${keyFile}: ${unknown.join(", ")}\n`);
           },
         },
       }),

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { ArchiveVerdict } from "../../archive/read/verify-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { ExitCode } from "../../errors.ts";
+import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { archiveVerdictJson } from "../../results/archive-json.ts";
 import { countText } from "../../text/text.ts";
@@ -66,7 +67,7 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
     const empty = lastSequence > 0 ? `, last sequence ${lastSequence}` : "";
     const range = live.messages > 0 ? sequencesText(live) : empty;
     lines.push(
-      `${sound ? "✓" : "✗"} ${name}: ${countText(live.messages, "message")}${range}, ${countText(consumers.length, "consumer")}, ${format}`,
+      `${sound ? "✓" : "✗"} ${name}: ${countText(live.messages, "message")}${range}, ${countText(consumers.length, "consumer")} (${format} archive)`,
     );
     if (sound && hashed) lines.push("  matches the manifest (SHA-256 verified)");
   } else lines.push(`✗ ${name}: damaged`);
@@ -88,5 +89,5 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
 }
 
 function sequencesText(live: { readonly firstSequence: number; readonly lastSequence: number }): string {
-  return `, sequences ${live.firstSequence} to ${live.lastSequence}`;
+  return `, ${sequenceRangeText(live.firstSequence, live.lastSequence)}`;
 }

@@ -35,9 +35,12 @@ export function renderOverview(
       : []),
     ["Last Sequence", groupDigits(report.lastSequence)],
     ...(live.bytes === undefined ? [] : ([["Bytes", formatBytes(live.bytes)]] as Row[])),
-    ...(report.ttlMessages > 0 ? ([["With Their Own TTL", groupDigits(report.ttlMessages)]] as Row[]) : []),
+    ...(report.ttlMessages > 0 ? ([["Messages with a TTL", groupDigits(report.ttlMessages)]] as Row[]) : []),
     ["Subjects", groupDigits(subjects.size)],
-    ["Gaps", gaps.count === 0 ? "none" : `${groupDigits(gaps.count)}, ${countText(gaps.sequences, "sequence")}`],
+    [
+      "Gaps",
+      gaps.count === 0 ? "none" : `${groupDigits(gaps.count)} (${countText(gaps.sequences, "sequence number")})`,
+    ],
   ];
   const sections: [string, readonly Row[]][] = [
     ["Archive", archive],
@@ -62,7 +65,7 @@ export function renderOverview(
         ({ name, state }): Row => [
           name,
           state
-            ? `delivered up to ${groupDigits(state.delivered.stream)}, acknowledged up to ${groupDigits(state.ackFloor.stream)}, ` +
+            ? `last delivered sequence ${groupDigits(state.delivered.stream)}, ack floor ${groupDigits(state.ackFloor.stream)}, ` +
               `${groupDigits(state.pending.length)} unacknowledged`
             : "no deliveries yet (deliver policy applies)",
         ],
@@ -78,26 +81,23 @@ export function renderOverview(
 
 /** Why a sequence has no message. */
 const reasonTexts: Readonly<Record<GapReason, string>> = {
-  lost: "lost: listed in the index, but missing from the server's snapshot",
+  lost: "lost (listed in the index, but missing from the server's snapshot)",
   deleted: "deleted, purged or acknowledged",
   erased: "erased or skipped",
   removed: "removed by a limit, a purge or a delete",
-  absent: "message blocks removed before the backup",
-  unknown: "reason unknown: v2 archives contain only live messages",
+  absent: "in blocks that were removed before the backup",
+  unknown: "absent (v2 archives do not record why)",
 };
 
 function gapRow({ first, last, reasons }: Gap): Row {
   const found = gapReasons.filter((reason) => reasons[reason] !== undefined);
-  const [only] = found;
-  const text =
-    found.length === 1 && only
-      ? `${countText(last - first + 1, "sequence")}, ${reasonTexts[only]}`
-      : found.map((reason) => `${groupDigits(reasons[reason] ?? 0)} ${reasonTexts[reason]}`).join("; ");
-  return [first === last ? `${first}` : `${first}-${last}`, text];
+  const countOf = (reason: GapReason): number => (found.length === 1 ? last - first + 1 : (reasons[reason] ?? 0));
+  const text = found.map((reason) => `${countText(countOf(reason), "message")} ${reasonTexts[reason]}`).join("; ");
+  return [first === last ? `Sequence ${first}` : `Sequences ${first}-${last}`, text];
 }
 
 function reasonRows(reasons: ReasonCounts): Row[] {
   return gapReasons
     .filter((reason) => reasons[reason] !== undefined)
-    .map((reason): Row => [groupDigits(reasons[reason] ?? 0), reasonTexts[reason]]);
+    .map((reason): Row => [countText(reasons[reason] ?? 0, "message"), reasonTexts[reason]]);
 }

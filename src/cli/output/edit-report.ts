@@ -6,6 +6,7 @@ import type { ExtractReport } from "../../extract/extract-archive.ts";
 import type { ExtractedStream } from "../../extract/extract-streams.ts";
 import type { DropReason } from "../../formats/directory/manifest.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
+import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import { convertedStreamJson, editResultJson, extractedStreamJson } from "../../results/edit-result-json.ts";
 import { errorsOf } from "../../results/exit-code-of.ts";
 import { salvageJson } from "../../results/salvage-json.ts";
@@ -56,11 +57,11 @@ export const editRenderer = (
 
 function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, source: string): string {
   const { messages, lastSequence, lastMessage, consumers } = report;
-  const range = `, sequences ${report.firstSequence} to ${lastMessage}, ${formatBytes(report.bytes)}`;
+  const range = ` (${sequenceRangeText(report.firstSequence, lastMessage)}, ${formatBytes(report.bytes)})`;
   const lines = [
     `${directory === undefined ? "Would keep" : "Kept"} ${groupDigits(messages)} of ` +
-      `${countText(report.sourceMessages, "message")} of stream "${source}"${messages > 0 ? range : ""}` +
-      (lastSequence > lastMessage ? `; the stream's last sequence is ${lastSequence}` : ""),
+      `${countText(report.sourceMessages, "message")} from stream "${source}"${messages > 0 ? range : ""}` +
+      (lastSequence > lastMessage ? `. The stream's last sequence is ${lastSequence}` : ""),
   ];
   for (const [reason, count] of Object.entries(report.dropped)) {
     lines.push(`  ${groupDigits(count)} dropped ${reasons[reason as DropReason]}`);
@@ -124,7 +125,7 @@ function renderExtracted(report: ExtractReport, salvaged: boolean): string {
   const { status, stream, account, path, messages, firstSequence, lastSequence, consumers, bytes = 0 } = report;
   const content =
     countText(messages, "message") +
-    (messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : "") +
+    (messages > 0 ? `, ${sequenceRangeText(firstSequence, lastSequence)}` : "") +
     `, ${countText(consumers.length, "consumer")}`;
   const lines =
     status === "planned"

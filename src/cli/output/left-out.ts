@@ -1,4 +1,5 @@
 import { ExitCode } from "../../errors.ts";
+import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -33,7 +34,7 @@ export const exitCodeOfExpired = (streams: readonly StreamName[]): ExitCode =>
 export function printLost(lost: readonly LostMessages[]): void {
   for (const { stream, first, last, messages, error } of lost) {
     printText(
-      `LOST    ${stream}: ${countText(messages, "message")} (sequences ${first} to ${last}): ${error.message}\n`,
+      `LOST    ${stream}: ${countText(messages, "message")} (${sequenceRangeText(first, last)}): ${error.message}\n`,
     );
   }
 }

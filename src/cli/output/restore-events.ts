@@ -160,11 +160,11 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
     case "safety-backup":
       return `creating a safety backup of the existing stream in ${event.directory}`;
     case "safety-snapshot":
-      return `${event.because ? `${event.because}; ` : ""}creating a safety backup of the existing stream in the repository`;
+      return `creating a safety backup of the existing stream in the repository${event.because ? ` instead of a directory. Cause: ${event.because}` : ""}`;
     case "blocking":
-      return "stream blocked, publishes are rejected";
+      return "the stream is temporarily rejecting publishes";
     case "opened":
-      return "stream unblocked, publishes are accepted again";
+      return "the stream is accepting publishes again";
     case "putting-back":
     case "put-back":
       return "restore failed, rolling back to the safety backup";

@@ -21,11 +21,13 @@ interface Scope {
 }
 
 const summaries: Readonly<Record<RemarkCode, string>> = {
-  "consumer-deadline": "consumers and their positions will be deleted at these times unless a client uses them first",
+  "consumer-deadline":
+    "idle consumers will be deleted at the times listed below, and will lose their positions, unless a client uses them first",
   "disk-space": "cannot check free disk space. Make sure each server has the space listed for its streams",
-  "duplicate-window": "republished messages from before the backup will not be deduplicated (duplicate_window)",
+  "duplicate-window":
+    "the server will not detect duplicates of messages published before the backup (duplicate_window)",
   "ephemeral-consumer": "ephemeral consumers will be deleted unless a client subscribes in time",
-  "idle-consumer": `idle consumers and their positions will be deleted (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
+  "idle-consumer": `idle consumers will be deleted and will lose their positions (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
   "max-age": `max_age will delete messages immediately. Pass ${Flag.liftMaxAge} to keep them`,
   "message-ttl": "messages with an expired per-message TTL will be dropped",
   "ordered-consumers": "restart ordered consumers and watchers, or they will skip new messages",
@@ -53,7 +55,8 @@ function scopeText(group: readonly StreamRemark[], { total, maxNamed = Number.PO
   );
   const distinctDetails = new Set(streams.map(({ details }) => details));
   const isSameForAll = total > 1 && streams.length === total && distinctDetails.size === 1;
-  if (isSameForAll) return `all ${countText(total, "stream")}${streams[0]?.details}`;
+  if (isSameForAll)
+    return `${total === 2 ? "both streams" : `all ${countText(total, "stream")}`}${streams[0]?.details}`;
   const named = streams.sort((a, b) => a.name.localeCompare(b.name)).slice(0, maxNamed);
   const parts = Array.from(
     Map.groupBy(named, ({ details }) => details),

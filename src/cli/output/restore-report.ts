@@ -1,5 +1,6 @@
 import type { ConfigurationRestoreResult } from "../../account/restore-configuration.ts";
 import type { UpdateResult } from "../../account/update-streams.ts";
+import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { safetyHoldEnd } from "../../repository/retention/holds.ts";
@@ -108,7 +109,7 @@ export function planHeadline({ stream, action, expected }: RestorePlan): string 
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
   const verb = action === "replace" ? "replaced after a safety backup" : "created";
   const retained = atLeast < messages ? ` (at least ${groupDigits(atLeast)} retained)` : "";
-  const sequences = messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : "";
+  const sequences = messages > 0 ? `, ${sequenceRangeText(firstSequence, lastSequence)}` : "";
   const contents = `${countText(messages, "message")}${retained}${sequences}`;
   return `Stream "${stream}" will be ${verb}: ${contents}, ${countText(consumers.length, "consumer")}`;
 }

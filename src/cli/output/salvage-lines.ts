@@ -20,15 +20,15 @@ export function salvageLines(report: SalvageReport): string[] {
 
 /** The same, for the notes of a backup that is made from the rest. */
 export function salvageNotes(report: SalvageReport): string[] {
-  return salvageLines(report).map((line) => `salvaged: ${line}`);
+  return salvageLines(report).map((line) => `salvage: ${line}`);
 }
 
 function lossLine({ lost, lostIsExact, openEnd }: SalvageReport): string {
-  const end = openEnd ? "anything after the last readable message" : "";
-  if (lost.count === 0) return openEnd ? `lost: ${end}` : "no messages were lost";
-  const deleted = lostIsExact ? "" : " (some may have been deleted before the backup)";
+  const end = "messages after the last readable message";
+  if (lost.count === 0) return openEnd ? `any ${end} were lost` : "no messages were lost";
+  const deleted = lostIsExact ? "" : ". Some may have been deleted before the backup";
   const sequences = `${lost.count === 1 ? "sequence" : "sequences"} ${rangesText(lost)}`;
-  return `lost: ${countText(lost.count, "message")}, ${sequences}${deleted}${openEnd ? `, and ${end}` : ""}`;
+  return `${countText(lost.count, "message")} ${lost.count === 1 ? "was" : "were"} lost (${sequences})${deleted}${openEnd ? `. Any ${end} were also lost` : ""}`;
 }
 
 function rangesText(ranges: SequenceRanges): string {
@@ -44,7 +44,7 @@ function rangesText(ranges: SequenceRanges): string {
 
 function damageLine({ what, entry, offset, encodedOffset, bytes }: SalvageDamage): string {
   const where = [
-    ...(offset === undefined ? [] : [`byte ${offset} of the decoded archive`]),
+    ...(offset === undefined ? [] : [`byte ${offset} of the decompressed archive`]),
     ...(encodedOffset === undefined ? [] : [`byte ${encodedOffset} of the file`]),
     ...(bytes === undefined ? [] : [`${formatBytes(bytes)} lost`]),
   ];

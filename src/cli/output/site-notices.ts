@@ -37,8 +37,8 @@ export function printQuestions(questions: readonly OpenQuestion[]): void {
 /** For a command that reads a site's backups while other servers claim that site. */
 export function printClaims(questions: readonly OpenQuestion[]): void {
   for (const { asker, other } of questions.filter(({ kind }) => kind === "claim")) {
-    const hint = hintWith`Backups of the second deployment are stored as site ${asker.name}. To list the sites, run: ${suggested`relight site ls`}`;
-    printWarning(`two deployments claim to be site ${other?.name}. ${suggest(hint)}\n`);
+    const hint = hintWith`Backups of the second set are stored as site ${asker.name}. To list the sites, run: ${suggested`relight site ls`}`;
+    printWarning(`two sets of servers claim to be site ${other?.name}. ${suggest(hint)}\n`);
   }
 }
 
@@ -57,7 +57,10 @@ export const questionsJson = (questions: readonly OpenQuestion[]): QuestionsJson
 
 export function printRoute({ from, to, servers, isAcross, isOnlySite, others, newerSites }: Route): void {
   if (isOnlySite) printMessage(`Connected to ${servers}.\n`);
-  else printMessage(`From site ${from} to ${isAcross ? `site ${to}` : "the same site"}: ${servers}.\n`);
+  else
+    printMessage(
+      `Connected to ${servers} (site ${isAcross ? to : from}). Using the backups of ${isAcross ? `site ${from}` : "this site"}.\n`,
+    );
   // Newer ones get a warning of their own.
   const older = others.filter((name) => !newerSites.some(({ site }) => site === name));
   if (older.length > 0) printMessage(`To use the backups of ${shortNameList(older)} instead, pass ${Flag.site}.\n`);

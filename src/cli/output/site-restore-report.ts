@@ -50,7 +50,7 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     tailTable(plan, isWhole),
     listText(
       "Streams that require a full restore:",
-      joined(sentences(({ tail }) => (isUncut(tail) ? [wholeText(tail)] : []))),
+      joined(sentences(({ tail }) => (isUncut(tail) ? [`will be restored in full because ${wholeText(tail)}`] : []))),
     ),
     listText(
       "Cannot be restored:",
@@ -91,7 +91,7 @@ function roomText({ domain, servers, file, memory }: DomainRoom, isNamed: boolea
     `${formatBytes(needed)} of ${where} (${formatBytes(free)} available)`;
   const needs = [space(file, "file storage"), ...(memory.needed > 0 ? [space(memory, "memory")] : [])].join(" and ");
   const where = domain === null ? (isNamed ? "No domain: " : "") : `Domain ${domain}: `;
-  return `  ${where}${servers.length === 0 ? "no servers" : `${countText(servers.length, "server")}. Required: ${needs}`}\n`;
+  return `  ${where}${servers.length === 0 ? "no servers" : `The restore requires ${needs} on ${countText(servers.length, "server")}`}\n`;
 }
 
 const counted = (counts: readonly (readonly [number, string])[]): string =>
@@ -126,8 +126,14 @@ function streamsText({ streams }: SitePlan): string {
   const lines = [
     `${countText(sum(sent, "messages"), "message")}, ${formatBytes(sum(sent, "bytes"))}, as of ${first}`,
     ...(first === last ? [] : [`newest backup: ${last}`]),
-    ...(copies > 0 ? [`${countText(copies, "stream")} will wait for origin streams to be restored`] : []),
-    ...(count("merge") > 0 ? [`without ${Flag.append}, each stream rejects publishes while it is merged`] : []),
+    ...(copies > 0
+      ? [
+          `${countText(copies, "stream")} will be restored after the streams that ${copies === 1 ? "it copies" : "they copy"} from`,
+        ]
+      : []),
+    ...(count("merge") > 0
+      ? [`each stream will reject publishes while it is merged, unless you pass ${Flag.append}`]
+      : []),
   ];
   return head + lines.map((line) => `          ${line}\n`).join("");
 }
@@ -178,7 +184,7 @@ function tailTable({ streams }: SitePlan, isWhole: boolean): string {
   ]);
   const more = tails.length - listed.length;
   const rest = more > 0 ? `and ${groupDigits(more)} more (pass ${Flag.dryRun} to list all)\n` : "";
-  return renderTable(["Stream", "Tail to restore", "Est. time", "Left in the backup", "Est. time"], rows) + rest;
+  return renderTable(["Stream", "To restore now", "Est. time", "Left in the backup", "Est. time"], rows) + rest;
 }
 
 /** What was done, how the site compares with its backups, and what is left. */
@@ -254,7 +260,7 @@ const omittedText = (count: number): string =>
   count > 0 ? `  and ${groupDigits(count)} more (pass ${Flag.json} to list all)\n` : "";
 
 const pushAgainText = `
-Account JWTs were restored from the backup, so users revoked later can log in.
+Account JWTs were restored from the backup, so users that were revoked after the backup can log in again.
 Push your current accounts before clients connect (for example, nsc push --all).
 `;
 

@@ -1,6 +1,7 @@
 import { countText } from "../../text/text.ts";
 import type { IndexDb } from "../filestore/index-db.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
+import { sequenceRangeText } from "../sequence-text.ts";
 import type { ArchiveProblem } from "./archive-report.ts";
 import type { V1Evidence } from "./v1-evidence.ts";
 
@@ -38,7 +39,7 @@ function* lossesByIndex(evidence: V1Evidence, index: IndexDb, matches: boolean):
     const absent = missing.countUpTo(last) - missing.countUpTo(first - 1);
     if (absent === 0) continue;
     const entry = `msgs/${number}.blk`;
-    const what = `${countText(absent, "message")} in block ${number} (sequences ${first} to ${last})`;
+    const what = `${countText(absent, "message")} in block ${number} (${sequenceRangeText(first, last)})`;
     if (indexFirst && last < stored.first) {
       const message = `${what} ${absent === 1 ? "was" : "were"} deleted before the server copied the block`;
       yield { code: "evicted-block", severity: "note", entry, message, first, last, count: absent };
@@ -50,7 +51,7 @@ function* lossesByIndex(evidence: V1Evidence, index: IndexDb, matches: boolean):
   const inside = missing.difference(inAbsentBlocks);
   if (inside.count > 0) {
     const { first, last, count } = inside;
-    const message = `the archived blocks are missing ${countText(count, "message")} (sequences ${first} to ${last})`;
+    const message = `the archived blocks are missing ${countText(count, "message")} (${sequenceRangeText(first, last)})`;
     yield { code: "missing-messages", severity: indexFirst ? "note" : "fatal", message, first, last, count };
   }
   const [erased, tombstones] = [evidence.erased.build(), evidence.tombstones.build()];
@@ -75,7 +76,7 @@ function* lossesByBlockIndexes(evidence: V1Evidence, live: SequenceRanges): Iter
   for (const [block, index] of evidence.blockIndexes) {
     const { firstSequence: first, lastSequence: last, messages } = index;
     if (evidence.blocks.has(block) || messages === 0) continue;
-    const message = `block ${block} is missing (${countText(messages, "message")}, sequences ${first} to ${last})`;
+    const message = `block ${block} is missing (${countText(messages, "message")}, ${sequenceRangeText(first, last)})`;
     yield {
       code: "missing-block",
       severity: "fatal",
@@ -93,7 +94,7 @@ function* lossesByBlockIndexes(evidence: V1Evidence, live: SequenceRanges): Iter
   const missing = present.difference(live);
   if (missing.count === 0) return;
   const { first, last, count } = missing;
-  const message = `the archived blocks are missing ${countText(count, "message")} (sequences ${first} to ${last})`;
+  const message = `the archived blocks are missing ${countText(count, "message")} (${sequenceRangeText(first, last)})`;
   yield { code: "missing-messages", severity: "fatal", message, first, last, count };
 }
 

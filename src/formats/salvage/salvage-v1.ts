@@ -6,6 +6,7 @@ import { streamKey } from "../filestore/highway-keys.ts";
 import { type IndexDb, parseIndexDb } from "../filestore/index-db.ts";
 import { RecordRows, RowFlag } from "../kernels/kernels.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
+import { sequenceRangeText } from "../sequence-text.ts";
 import type { Parsing } from "../window.ts";
 import { LostSequences } from "./lost-sequences.ts";
 import { maxHeldBytes, type RepairedArchive, type SalvageInput } from "./salvage-input.ts";
@@ -211,8 +212,8 @@ class V1Salvage {
     if (this.#unsure) {
       const [first, last] = this.#unsure;
       this.#notes.push(
-        `messages ${first} to ${last} were recovered from a compressed block with a checksum mismatch. The message checksums are valid, but do not cover ` +
-          "the boundary between subject and payload",
+        `recovered ${sequenceRangeText(first, last)} from a damaged compressed block. The message checksums are valid, ` +
+          "but they cannot detect a shifted boundary between subject and payload",
       );
     }
     const openEnd = this.#lost.isOpen && last <= this.#lost.last;

@@ -232,7 +232,7 @@ export async function refuseAcrossSites(
 export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what: string): RelightError {
   if (doubt) return undecided(doubt, what);
   const move = hintWith` If these servers have permanently replaced site ${from}, first run: ${suggested`relight site move ${from}`}`;
-  const message = `${what} is not allowed: the backups are from site ${from}, but ${servers} is a different site`;
+  const message = `${what} is not allowed: the backups are from site ${from}, but ${servers} belongs to a different site`;
   return new RelightError("SITE_MISMATCH", message, {
     context: { site: from, found: to },
     hint: hintWith`Check the server URL. To restore across sites anyway, pass ${Flag.site} ${from} ${Flag.toSite} ${to}.${mayBeMove ? move : ""}`,
@@ -241,8 +241,8 @@ export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what
 
 /** A sentence without its full stop. Pure. */
 export function newerSiteText(from: string, { site, lastBackup, chosenBackup }: NewerSite): string {
-  const own = chosenBackup ? `was last backed up at ${timeText(chosenBackup)}` : "has no backup";
-  return `no site specified, using site ${from}, which ${own}. Site ${site} has newer backups, up to ${timeText(lastBackup)}`;
+  const own = chosenBackup ? `last backup ${timeText(chosenBackup)}` : "no backups";
+  return `using site ${from} (${own}), because no site was specified. Site ${site} has a newer backup from ${timeText(lastBackup)}`;
 }
 
 /** Pure. */

@@ -64,7 +64,7 @@ async function statesSince(
   last: StreamEntry,
 ): Promise<readonly StreamState[]> {
   const { entries, isCut } = await log.statesWithRemoved(span);
-  const warning = `the continuous backup contains more messages that the limit removed after ${timeText(entries.at(-1)?.takenAt ?? "")}. To restore the messages from a specific point in time, run undo with ${Flag.at}`;
+  const warning = `the continuous backup contains more messages that the limit removed after ${timeText(entries.at(-1)?.takenAt ?? "")}. To restore the messages from a specific point in time, add ${Flag.at} to the undo command`;
   return inTimeOrder([
     { entry: span.entry, ...(isCut && { warnings: [warning] }) },
     ...entries.map((entry) => ({ entry })),

@@ -30,8 +30,9 @@ export async function warnOfMixedRuns(
   if (input === undefined) return states;
   const older = new Set(await findOlder(repository, backups, input));
   const warning =
-    `this backup is older than the backup of ${input.entry.stream} (${timeText(input.entry.takenAt)}), ` +
-    "so results of messages that are restored as acknowledged may be missing. To avoid this, restore a snapshot that contains all streams";
+    `this backup is older than the backup of ${input.entry.stream} (${timeText(input.entry.takenAt)}). ` +
+    `This stream may be missing the results of work that consumers of ${input.entry.stream} have already acknowledged. ` +
+    "To avoid this, restore a snapshot that contains all streams";
   return states.map((state) =>
     older.has(state) ? { ...state, warnings: [...(state.warnings ?? []), warning] } : state,
   );

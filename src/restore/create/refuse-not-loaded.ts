@@ -36,7 +36,7 @@ export async function findCreationRefusals(
   if (server?.isClustered) return new Map();
   const isUnanswered = error.code === "TIMEOUT" && error.context.subject !== undefined;
   if (server && isUnanswered) return new Map(names.map((name) => [name, error]));
-  const text = `Cannot check for streams that failed to load: ${error.message}. If a stream failed to load, restoring it will overwrite its files.`;
+  const text = `Cannot check for streams that failed to load. Restoring such a stream will overwrite its files. Cause: ${error.message}`;
   context.onEvent?.({ kind: "notice", stream: names[0] ?? "", text });
   return new Map();
 }

@@ -169,7 +169,7 @@ export class Replacement implements SwapContent {
 }
 
 const lateNote = (messages: number): string =>
-  `the old stream received ${countText(messages, "message")} after planning. The restored stream does not include these messages. Any that were still stored are in the safety backup`;
+  `the restored stream does not include ${countText(messages, "message")} published while the restore was being prepared. The safety backup contains any that the old stream still stored`;
 
 const rivalNote = ({ messages, place }: SavedStream): string =>
   `another client recreated the stream during the restore. The recreated stream (${countText(messages, "message")}) was saved in ${placeText(place)}`;

@@ -30,5 +30,5 @@ export function restoredStream(
 export function sourceText(source: BackupSource, restored: string): string {
   if (!(source instanceof RepositorySource)) return source.location;
   const { entry, until } = source.state;
-  return `${entry.stream === restored ? "its state" : entry.stream} as of ${timeText(until?.toISOString() ?? entry.takenAt)}`;
+  return `${entry.stream === restored ? "the backup" : `the backup of ${entry.stream}`} as of ${timeText(until?.toISOString() ?? entry.takenAt)}`;
 }

@@ -10,7 +10,7 @@ export type MqttBackup =
   | { readonly directories: readonly string[] };
 
 const reasons = {
-  merge: "MQTT streams cannot be merged: devices would not receive their queued messages",
+  merge: "MQTT streams cannot be merged, because devices would not receive their queued messages",
   part: "MQTT is in use, so all MQTT streams must be restored together",
   connected: "MQTT clients are connected, and the server would delete restored sessions when the clients disconnect",
 } as const;
@@ -51,4 +51,4 @@ export const restartFault = (isClustered: boolean): Fault => ({
 });
 
 /** Streams that were deleted from a running server leave no sign of that. */
-export const restartNote = "restart every server that has had an MQTT connection since it started";
+export const restartNote = "restart every server that an MQTT client has connected to since its last restart";

@@ -143,7 +143,7 @@ export function limitRefusals(
       refusals.push({
         code: "account-reservation",
         text:
-          `the restore would exceed the account's ${mebibytes(limit)} limit: the server temporarily reserves ` +
+          `the restore would exceed the account's ${mebibytes(limit)} limit. The server temporarily reserves ` +
           `${mebibytes(unpacked * factor)} for the archive, in addition to ${mebibytes(reserved + reserve)} for max_bytes of all streams`,
         hint: `For the duration of the restore, raise the account's limit by ${mebibytes(2 ** 20 + reserved + reserve + unpacked * factor - limit)}, or lower the max_bytes of a stream.`,
       });

@@ -111,7 +111,7 @@ export function sequencesRestart(facts: ArchiveFacts, target: RestoreTarget): Re
   return {
     code: "sequences-restart",
     text:
-      `nats-server ${target.version.text} does not support the purge records of newer servers: the next message would get ` +
+      `nats-server ${target.version.text} does not support the purge records of newer servers. The next message would get ` +
       `sequence ${lastSequence + 1} instead of ${streamLastSequence + 1}`,
     hint: "Restore to nats-server 2.10 or newer.",
   };

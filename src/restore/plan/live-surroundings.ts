@@ -51,7 +51,7 @@ export function withSurroundings(
     action === "create" &&
     copies.some((copy) => copy.kind === "mirror" && !copy.stream.includes("/") && copy.seen > last);
   const skipped =
-    `next sequence number: ${expected.streamLastSequence + 1} instead of ${last + 1}, ` +
+    `new messages start at sequence ${expected.streamLastSequence + 1} instead of ${last + 1}, ` +
     (mqttGap(stream, target.version) > 0
       ? "so that new QoS 2 messages are not mistaken for duplicates"
       : "because a mirror or sourcing stream has already seen the lower numbers");

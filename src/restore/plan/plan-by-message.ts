@@ -119,8 +119,8 @@ export function messageWarnings(
   }
   if (facts.consumers.some((consumer) => (consumer.state?.ack_floor.stream_seq ?? 0) > 0)) {
     warnings.push(
-      "consumers are recreated. Consumers with acknowledged messages will resume after their ack floor (deliver " +
-        "policy by_start_sequence), and their delivery counts will restart at 1",
+      "consumers are recreated, so their delivery counts restart at 1. Consumers that have acknowledged messages " +
+        "resume after their ack floor (deliver policy by_start_sequence)",
     );
   }
   return warnings;

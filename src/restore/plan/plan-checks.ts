@@ -3,6 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { countText } from "../../text/text.ts";
 import { type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { Refusal } from "./restore-plan.ts";
+import { shareText } from "./share-text.ts";
 
 /** Checks of a plan. Each looks at one aspect and is pure. A person reads what they find in this order. */
 export interface PlanChecks<Case> {
@@ -35,7 +36,7 @@ export function checkAges(
   mayBeEmpty = false,
 ): Findings {
   if (expired === 0 || (config.max_age ?? 0) === 0) return { warnings: [], refusals: [] };
-  const detail = `${expired} of ${countText(messages, "message")}`;
+  const detail = shareText(expired, messages, "message");
   const text = `max_age will delete ${detail} ${when}`;
   if (expired < messages || mayBeEmpty)
     return findings([{ code: "max-age", text: `${text}. Pass ${Flag.liftMaxAge} to keep them`, detail }]);

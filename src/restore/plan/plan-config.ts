@@ -28,7 +28,7 @@ export function planConfig(
   const config: Record<string, unknown> = { ...filtered.config };
   if (options.config) {
     const fields = differingFields(comparedStream(source.config), comparedStream(options.config));
-    if (fields.length > 0) changes.push(`overridden by the specified configuration: ${fields.join(", ")}`);
+    if (fields.length > 0) changes.push(`the specified configuration overrides these settings: ${fields.join(", ")}`);
   }
   for (const field of filtered.dropped) {
     changes.push(`${field}: removed (not supported by nats-server ${target.version.text})`);
@@ -97,7 +97,7 @@ function rename(
   if (!clash) return;
   delete config.subjects;
   changes.push(
-    `subjects: removed because they overlap with stream "${clash.config.name}", so the restored stream will receive no new messages`,
+    `the restored stream has no subjects, because they would overlap with stream "${clash.config.name}". It will receive no new messages`,
   );
   if (config.mirror != null || ((config.sources as unknown[] | undefined)?.length ?? 0) > 0) {
     warnings.push("the renamed stream will keep copying from the same origin streams as the original");

@@ -77,9 +77,7 @@ export function mayStartAgain(
 /** A consumer that is left out loses its position: says where a new one has to start. */
 function howToCreate({ state }: ConsumerFacts): string {
   const floor = state?.ack_floor.stream_seq ?? 0;
-  return floor === 0
-    ? ""
-    : `. Its ack floor was ${floor}, so create a replacement that starts at sequence ${floor + 1}`;
+  return floor === 0 ? "" : `. Create a replacement that starts at sequence ${floor + 1} (the ack floor was ${floor})`;
 }
 
 /**
@@ -104,7 +102,7 @@ export function planPushCopies(
     const subject = `_RELIGHT.DELIVER.${copy}.${name}`;
     change.push({ name, fields: { deliver_subject: subject } });
     changes.push(
-      `consumer "${name}" delivers to ${subject}, because clients of "${original}" subscribe to ${config.deliver_subject}`,
+      `consumer "${name}" delivers to ${subject} instead of ${config.deliver_subject}, so that clients of "${original}" do not receive its messages`,
     );
   }
   return { change, changes };

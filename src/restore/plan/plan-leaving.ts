@@ -5,6 +5,7 @@ import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import type { LiveContent } from "./live-content.ts";
 import type { Remark } from "./remarks.ts";
 import type { Leaving } from "./restore-plan.ts";
+import { shareText } from "./share-text.ts";
 
 /** A plan names no more keys than this. */
 const namedKeys = 100;
@@ -37,10 +38,10 @@ export function leavingWarnings({ messages, notBackedUp, keys }: Leaving, stream
   const deleted = `${countText(messages, "existing message")} (${backedUpText(notBackedUp)})`;
   if (keys && keys.leaving > 0) {
     const names = keys.leaving > 5 ? `${shortNameList(keys.names.slice(0, 5))} and others` : shortNameList(keys.names);
-    const affected = `${groupDigits(keys.leaving)} of ${countText(keys.live, stream.startsWith("OBJ_") ? "object" : "key")}`;
+    const affected = shareText(keys.leaving, keys.live, stream.startsWith("OBJ_") ? "object" : "key");
     return [
       `replacing the bucket discards the current values of ${affected}: ${names} (${backedUpText(keys.notBackedUp)}). ${remedy}`,
-      `in total, replacing the bucket deletes ${deleted}`,
+      `replacing the bucket deletes a total of ${deleted}`,
     ];
   }
   const text = `replacing the stream deletes ${deleted}. ${remedy}`;

@@ -5,6 +5,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { held, isHeld, isKept, isMarked, withoutHold } from "../../jetstream/held-consumer.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
 import { type CodedRemark, type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
@@ -70,16 +71,17 @@ export function planLifetimes(
     } else if (limit !== undefined && !inUse.includes(name)) {
       const span = spanText((keptLimit(consumer) ?? limit) / 1e6);
       const text =
-        `consumer "${name}" and its position will be deleted unless a client uses it within ${span} of the restore ` +
-        `(inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`;
+        `consumer "${name}" will be deleted unless a client uses it within ${span} of the restore ` +
+        `(inactive_threshold). Its position would be lost. Pass ${Flag.liftInactiveThreshold} to prevent this`;
       warnings.push({ code: "idle-consumer", text, detail: `"${name}" after ${span}` });
     }
     const until = Date.parse(String(config.pause_until ?? ""));
     // A pause that ended before the last message does not matter.
-    if (until > now) warnings.push(`consumer "${name}" will remain paused until ${new Date(until).toISOString()}`);
+    if (until > now)
+      warnings.push(`consumer "${name}" will remain paused until ${timeText(new Date(until).toISOString())}`);
     else if (until > Date.parse(lastTime ?? "")) {
       warnings.push(
-        `consumer "${name}" was paused until ${new Date(until).toISOString()} and will resume delivery immediately`,
+        `consumer "${name}" was paused until ${timeText(new Date(until).toISOString())} and will resume delivery immediately`,
       );
     }
   }
@@ -104,7 +106,7 @@ export function deletionNotes(consumers: readonly ConsumerFacts[], since: number
       .toISOString()
       .replace(/\.\d+Z$/, " UTC")
       .replace("T", " ");
-    const text = `consumer "${consumer.name}" and its position will be deleted at ${until} unless a client uses it first`;
+    const text = `consumer "${consumer.name}" will be deleted at ${until} unless a client uses it first. Its position would be lost`;
     return [{ code: "consumer-deadline", text, detail: `"${consumer.name}" at ${until}` }];
   });
 }

@@ -59,15 +59,17 @@ export function redeliveryRemarks(redeliveries: readonly PlannedRedeliveries[] =
   const listed = affected
     .slice(0, maxListedConsumers)
     .map(({ consumer, atMost, deliveredBeforeBackup }): CodedRemark => {
-      const bound = `consumer "${consumer}": up to ${countText(atMost, "duplicate")}`;
+      const bound = `consumer "${consumer}" may receive up to ${countText(atMost, "duplicate")}`;
       const isBoundOnly = deliveredBeforeBackup === null || deliveredBeforeBackup === atMost;
-      const text = isBoundOnly ? bound : `${bound} (${groupDigits(deliveredBeforeBackup)} delivered before the backup)`;
-      return { code: "redeliveries", text, detail: `"${consumer}" up to ${groupDigits(atMost)}` };
+      const text = isBoundOnly
+        ? bound
+        : `${bound} (${deliveredBeforeBackup === 0 ? "none" : groupDigits(deliveredBeforeBackup)} of these messages had been delivered at the time of the backup)`;
+      return { code: "redeliveries", text, detail: `up to ${groupDigits(atMost)} for consumer "${consumer}"` };
     });
   const unlisted = affected.slice(maxListedConsumers);
   const [highest] = unlisted;
   if (highest === undefined) return listed;
-  const text = `${countText(unlisted.length, "more consumer")}: up to ${countText(highest.atMost, "duplicate")} each`;
+  const text = `${countText(unlisted.length, "more consumer")} may receive up to ${countText(highest.atMost, "duplicate")} each`;
   return [...listed, { code: "redeliveries", text, detail: text }];
 }
 

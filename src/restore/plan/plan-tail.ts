@@ -40,10 +40,10 @@ export function tailWarnings({ reason, name, skipping = [], restored, history }:
       `consumer "${name}" is so far behind that most of the stream has to be restored. If the consumer is unused, pass ${Flag.after} instead of ${Flag.tail}`,
     restored.messages === 0 &&
       history.messages > 0 &&
-      "the requested start is after the last message, so no messages are restored",
+      "no messages will be restored, because the requested start is after the last message",
     skipping.length > 0 && `${skippers} will skip any unprocessed messages before the requested start`,
     history.messages > 0 &&
-      "until the older messages are restored, consumers that replay the whole stream will miss them. A tail restore is not suitable for event sourcing",
+      "consumers that replay the whole stream will miss the older messages until they are restored. Restore event-sourced streams in full",
   ].filter((text) => text !== false);
 }
 
@@ -55,7 +55,7 @@ const wholeTexts: Readonly<Record<Exclude<WholeReason, "origin">, string>> = {
   schedules: "old messages define message schedules",
   rollups: "the stream allows rollups, so an old message can be a subject's current state",
   "per-subject": "the stream has a per-subject limit, so an old message can be a subject's current state",
-  mirror: "a mirror must match its origin",
+  mirror: "the stream is a mirror",
   sources: "the stream would copy the omitted messages from its sources again",
   queue: "the stream retains only unacknowledged messages",
   sealed: "older messages cannot be added to a sealed stream later",
@@ -64,7 +64,7 @@ const wholeTexts: Readonly<Record<Exclude<WholeReason, "origin">, string>> = {
 
 /** Why nothing stays in the backup. Pure. */
 export function wholeText({ reason, name }: StreamStart): string {
-  if (reason === "origin") return `"${name}" copies from this stream`;
+  if (reason === "origin") return `stream "${name}" mirrors or sources it`;
   if (reason === "consumer") return `consumer "${name}" may still need the first message`;
   if (reason === "duplicate-window") return "all messages are within the duplicate window";
   return reason === "chosen" ? "there are no messages before the requested start" : wholeTexts[reason];
@@ -77,7 +77,7 @@ export function tailLines(tail: TailPlan | undefined, isDone = false): readonly 
   if (!tail) return [];
   const { restored, history, firstSequence, reason, name } = tail;
   const sized = (one: TimedAmount): string => `${countText(one.messages, "message")}, ${formatBytes(one.bytes)}`;
-  const timed = (one: TimedAmount): string => `${sized(one)}, about ${secondsText(one)}`;
+  const timed = (one: TimedAmount): string => `${sized(one)}, estimated restore time ${secondsText(one)}`;
   if (history.messages === 0) {
     return restored.messages > 0
       ? [`Full restore, because ${wholeText(tail)}${isDone ? "" : ` (${timed(restored)})`}.`]
@@ -88,7 +88,7 @@ export function tailLines(tail: TailPlan | undefined, isDone = false): readonly 
       ? `the oldest message that consumer "${name}" may still need`
       : reason === "chosen"
         ? "as requested"
-        : "which includes the duplicate window and all messages that consumers still need";
-  const start = `The tail starts at sequence ${groupDigits(firstSequence)}, ${why}.`;
+        : "to include the duplicate window and all messages that consumers still need";
+  const start = `The restore starts at sequence ${groupDigits(firstSequence)}, ${why}.`;
   return isDone ? [start] : [start, `To restore: ${timed(restored)}.`, `Left in the backup: ${timed(history)}.`];
 }

@@ -272,7 +272,7 @@ function estimate(basis: RestoreBasis): Content {
 
 /** One of a plan's `changes`. Pure. */
 export const leftOutText = (count: number, all: number): string =>
-  `${groupDigits(count)} of ${groupDigits(all)} messages excluded, as requested`;
+  `${groupDigits(count)} of ${groupDigits(all)} messages are excluded by the specified filters`;
 
 function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
   if (!edit) return [];

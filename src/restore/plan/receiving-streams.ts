@@ -33,7 +33,7 @@ export const republishingInto = (stream: StreamInfo, streams: readonly StreamInf
 export const republishedWarnings = (stream: StreamInfo, streams: readonly StreamInfo[]): readonly string[] =>
   republishingInto(stream, streams).map(
     ({ config }) =>
-      `messages that "${config.name}" republishes during the swap will not be stored in this stream. Stop its publishers, or append instead of swapping`,
+      `this stream will miss messages that "${config.name}" republishes during the rebuild. Stop publishing to "${config.name}", or append the messages instead`,
   );
 
 /** For a swap before nats-server 2.14. The old stream's consumer stays at its origin for a while, and acknowledges nothing. Pure. */
@@ -42,7 +42,7 @@ export const queueOriginWarnings = (config: StreamConfig, streams: readonly Stre
     .filter((one) => originNames(config).includes(one.config.name) && one.config.retention === "workqueue")
     .map(
       ({ config: { name } }) =>
-        `"${name}" may fill up, because it may retain jobs that are copied in the first 10 s after the swap. Stop its publishers during that time`,
+        `"${name}" may fill up, because it may retain jobs that are copied in the first 10 s after this stream is rebuilt. Stop its publishers during that time`,
     );
 
 /** What an append brings a copy or a target of `republish`. */
@@ -92,6 +92,6 @@ export function keptForCopiesWarnings(config: StreamConfig, streams: readonly St
   if (config.retention !== "interest" || limits.length === 0 || !hasCopies) return [];
   const effect = config.discard === "new" ? "reject new messages" : "evict unread messages";
   return [
-    `the stream will retain all messages for 3 min after the swap, until mirrors and sourcing streams reconnect, so ${limits.join(" or ")} may ${effect}. Raise the limit first, or append instead of swapping`,
+    `the stream will retain all messages for 3 min after it is rebuilt, until mirrors and sourcing streams reconnect. During that time, ${limits.join(" or ")} may ${effect}. Raise the limit first, or append the messages instead`,
   ];
 }

@@ -5,7 +5,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { holderOf, isUnfilled, leftoversOf } from "../../jetstream/holder.ts";
 import { leftoverText, type RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
-import { countText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import { limitRefusals } from "./account-limits.ts";
 import { bytesBeyondMaxBytes, duplicatesUntil, sequencesRestart } from "./choose-route.ts";
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
@@ -75,7 +75,7 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
         {
           code: "exists",
           text,
-          hint: `Pass ${Flag.ifExists} merge to restore the missing messages, ${Flag.ifExists} skip to skip the stream, ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
+          hint: `Pass ${Flag.ifExists} merge to restore the missing messages, or ${Flag.ifExists} skip to skip the stream. Pass ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
         },
       ];
 };
@@ -144,7 +144,7 @@ const checkLaterJobs: WarningCheck = ({ source, config, outcome }) => {
   const open = source.facts.messages - (source.acknowledged ?? 0);
   if (config.retention !== "workqueue" || outcome === "merge" || open <= 0) return [];
   const detail = `up to ${countText(open, "job")}`;
-  const text = `the work queue will deliver ${detail}, including any that were completed after the backup`;
+  const text = `the work queue will deliver ${detail}. Jobs that were completed after the backup will be delivered again`;
   return [{ code: "work-queue", text, detail }];
 };
 
@@ -163,17 +163,17 @@ const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) =>
     route === "by-message" || rules.restoresDuplicateWindow ? undefined : duplicatesUntil(facts, config, now);
   const inMemory = config.storage === "memory";
   if (until === undefined || !(inMemory || (route === "as-is" && facts.format === "v2"))) return [];
-  const detail = `before ${new Date(until).toISOString()}`;
+  const detail = `before ${timeText(new Date(until).toISOString())}`;
   const remedy = `${Flag.storage} file`;
   const text =
-    `messages from before the backup will not be deduplicated if they are republished ${detail}, ` +
-    "because Nats-Msg-Id tracking (duplicate_window) is not restored" +
-    (inMemory ? `. Pass ${remedy} to restore it` : "");
+    "Nats-Msg-Id tracking (duplicate_window) is not restored. " +
+    `If a backed-up message is published again ${detail}, it will be stored twice` +
+    (inMemory ? `. Pass ${remedy} to prevent this` : "");
   return [{ code: "duplicate-window", text, detail: inMemory ? `${detail}, unless you pass ${remedy}` : detail }];
 };
 
 const keepLeader =
-  "avoid leader changes until the stream has copied a new message from each source, because only the first leader knows the source positions";
+  "avoid leader changes until the stream has copied a new message from each source. Only the first leader knows the source positions";
 
 const checkSources: WarningCheck = ({ config, target, route, rules, options }) => {
   if ((config.sources?.length ?? 0) === 0 || !rules.remembersOrigins) return [];
@@ -182,9 +182,9 @@ const checkSources: WarningCheck = ({ config, target, route, rules, options }) =
   if (route === "as-is") {
     return [
       config.storage === "memory"
-        ? "source positions are not restored for a memory stream, so it will re-copy all messages from sources that have a new " +
+        ? "source positions are not restored for a memory stream. The stream will re-copy all messages from sources that have a new " +
           `creation time (as most restored streams do). Pass ${Flag.storage} file, or ${Flag.streamConfig} without sources`
-        : "source positions are not restored for a stream with very large sequence gaps, so it will re-copy all messages from " +
+        : "source positions are not restored for a stream with very large sequence gaps. The stream will re-copy all messages from " +
           `sources that have a new creation time. Pass ${Flag.streamConfig} without sources`,
     ];
   }

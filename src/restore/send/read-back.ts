@@ -96,7 +96,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
     await inParallel(samples, atOnce, read);
   } catch (error) {
     if (!isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) throw error;
-    const note = `the message counts match, but reading sample messages failed: ${error.message}`;
+    const note = `the message counts match, but sample messages could not be read. Cause: ${error.message}`;
     return { info, outcome: { ...outcome, notes: [...outcome.notes, note] } };
   }
   if (unreadable.length === 0) return { info, outcome };

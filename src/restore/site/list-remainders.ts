@@ -72,7 +72,7 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
     ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
       if (id === undefined) return [];
       const hint = `Release the snapshot when you no longer need it: ${shellCommand`relight release ${id}`}`;
-      const text = `saved the state before the merge as snapshot ${id} (held until ${timeText(safetyHoldEnd(id))})`;
+      const text = `saved the previous state as snapshot ${id} (held until ${timeText(safetyHoldEnd(id))})`;
       return { code: "held", about: name, text, hint };
     }),
   ]);

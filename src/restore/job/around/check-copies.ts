@@ -133,7 +133,7 @@ async function whyStuck(api: JetStreamApi, earlier: StreamInfo, mirror: Mirror):
   const header = next && (await unmetExpectation(mirror.api, mirror.info, next));
   if (!header) return undefined;
   return {
-    text: `mirror "${mirror.name}" is stuck at message ${next.seq}, which has ${header}`,
+    text: `mirror "${mirror.name}" is stuck at message ${next.seq}, which has the header ${header}`,
     hint: "Upgrade the mirror's servers to 2.11.5 or newer.",
   };
 }

@@ -62,7 +62,7 @@ export function checkAppended(before: Room, { info: { config, state }, fullSubje
     fullSubjects > (before.fullSubjects ?? 0) && config.max_msgs_per_subject !== 1 && !config.discard_new_per_subject;
   const limit = (config.discard !== "new" && fullLimit(config, state)) || (hasFilledSubject && "max_msgs_per_subject");
   if (!limit) return {};
-  const text = `"${config.name}" has reached ${limit}, so new messages will evict current messages before the older restored messages`;
+  const text = `"${config.name}" has reached ${limit}, so new messages will evict existing messages first, although the restored messages are older`;
   const hint = `Raise ${limit}: ${shellCommand`nats stream edit ${config.name}`}`;
   return removesAcknowledged(config) ? { faults: [{ text, hint }] } : { notes: [text] };
 }

@@ -25,7 +25,7 @@ export function setCopyStarts(
   before: readonly LiveCopy[],
 ): Promise<string[]> {
   const failed = ({ stream, startSequence }: PlannedCopy, why: string): string =>
-    `"${stream}" may re-copy all messages: failed to set opt_start_seq ${startSequence} on its source: ${why}`;
+    `"${stream}" may re-copy all messages, because opt_start_seq ${startSequence} could not be set on its source. Cause: ${why}`;
   const starting = copies.filter(({ startSequence }) => startSequence !== undefined);
   return eachStream({ api, before }, starting, failed, (home, info, own) =>
     setStarts(home, info, own, (copy) => copy.startSequence),
@@ -44,7 +44,7 @@ export async function wakeCopies(
   before: readonly LiveCopy[],
 ): Promise<string[]> {
   const failed = ({ stream }: PlannedCopy, why: string): string =>
-    `"${stream}" may take 2 minutes to resume copying, because it was not reconnected: ${why}`;
+    `"${stream}" may take 2 minutes to resume copying, because it was not reconnected. Cause: ${why}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
   const left: string[] = [];
   const notes = await eachStream({ api, before }, waking, failed, async (home, info, own) => {

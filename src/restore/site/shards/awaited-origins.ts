@@ -75,7 +75,7 @@ export class AwaitedOrigins {
     }
     if (silentMs >= waitMs) {
       const what = watched.state ? "has not responded" : "has not started";
-      const message = `timed out waiting for origin stream ${key}: shard ${shard} ${what} in ${durationWords(waitMs)}`;
+      const message = `timed out after ${durationWords(waitMs)} waiting for origin stream ${key}. Shard ${shard} ${what}`;
       throw new RelightError("SHARD_SILENT", message, { context });
     }
     if (!watched.isTold) this.#context.onEvent?.({ kind: "awaits", origin: key, shard });
