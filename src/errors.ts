@@ -101,7 +101,8 @@ const entries = {
   },
   SITE_INCOMPLETE: {
     exit: ExitCode.incomplete,
-    meaning: "A server did not respond to the system account, or a stream is missing from its account's stream list.",
+    meaning:
+      "The list of streams is incomplete: a server did not respond to the system account, or an account did not list one of its streams.",
     hint: hintWith`Restart the server or remove it from the cluster. For details, run: ${suggested`relight cluster status`}`,
   },
   JETSTREAM_UNAVAILABLE: {
@@ -177,7 +178,8 @@ const entries = {
   },
   SNAPSHOT_UNSUPPORTED: {
     exit: ExitCode.failed,
-    meaning: "The server cannot snapshot this stream, or its messages may be too large for a leaf node connection.",
+    meaning:
+      "The server cannot snapshot this stream, or the stream's messages may be too large to read over a leaf node connection.",
     hint: "Upgrade to nats-server 2.15 or newer, which can back up memory streams.",
   },
   SOURCE_CHANGED: {
@@ -286,13 +288,13 @@ const entries = {
   },
   SITE_UNDECIDED: {
     exit: ExitCode.diverged,
-    meaning: "Two different sets of servers are identified as the same site. Nothing was changed.",
+    meaning: "Two sets of servers claim to be the same site. Nothing was changed.",
     hint: hintWith`To see the conflict and how to resolve it, run: ${suggested`relight site ls`}`,
   },
   SITE_CHANGED: {
     exit: ExitCode.failed,
     meaning:
-      "The site was moved during the backup, or the URL now points to different servers. The agent and continuous backups restart automatically.",
+      "The site was moved to other servers during the backup, or the URL now points to different servers. The agent and continuous backups restart automatically.",
     hint: hintWith`List the sites: ${suggested`relight site ls`}`,
   },
   SNAPSHOT_NOT_FOUND: {
@@ -344,12 +346,12 @@ const entries = {
   OBJECT_ARCHIVED: {
     exit: ExitCode.unreachable,
     meaning: "An object is in an archive storage class such as Glacier, and must be retrieved before it can be read.",
-    hint: hintWith`Retrieve the archived objects, which takes hours, and then retry: ${suggested`relight thaw`}`,
+    hint: hintWith`Retry after the archived objects are thawed, which takes hours. To start thawing, run: ${suggested`relight thaw`}`,
   },
   OBJECT_OVERWRITTEN: {
     exit: ExitCode.damaged,
     meaning:
-      "A repository object was overwritten. Relight reads and locks the original version as long as the bucket keeps it.",
+      "A repository object was overwritten. Relight keeps using (and locking) the original version while the bucket still has it.",
     hint: "Check who has write access to the bucket. Then delete the newer version, or copy the original over it.",
   },
   LOCKS_NOT_RENEWED: {
@@ -364,7 +366,7 @@ const entries = {
   },
   LEASE_LOST: {
     exit: ExitCode.locked,
-    meaning: "Another agent has taken over this repository's lease.",
+    meaning: "Another agent is now the active agent for this repository (it took over the lease).",
     hint: "No action is needed. This agent stays on standby until the other agent stops.",
   },
 
@@ -394,7 +396,8 @@ const entries = {
   },
   SHARD_SILENT: {
     exit: ExitCode.locked,
-    meaning: "A mirror or sourcing stream was not restored because the shard for its origin stream is not running.",
+    meaning:
+      "A mirror or sourcing stream was not restored because the shard that restores its origin stream is not running.",
     hint: `Start the missing shard with the same command, then retry. To wait longer, increase ${Flag.waitForShards}.`,
   },
   ORIGIN_NOT_RESTORED: {

@@ -14,7 +14,7 @@ const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
   unreachable:
     "The server, JetStream, stream or storage is unreachable, permission was denied, or backups are archived",
   drillFailed: "A drill failed",
-  diverged: "The source's history differs from the backups",
+  diverged: "A stream's history no longer matches its backups, or there is a site conflict",
   cancelled: "Cancelled by Ctrl-C, SIGTERM or an AbortSignal",
 };
 

@@ -108,7 +108,7 @@ export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlag
   if (configured === null) throw noPolicy();
   const hint = configured
     ? hintWith`Preview the configured policy: ${preview}\n         Apply it: ${applyCommand(configured)}`
-    : hintWith`If a policy is recorded in the repository, preview it with ${preview}. Otherwise specify a policy, for example: ${exampleCommand()}`;
+    : hintWith`To preview the retention policy recorded in the repository, if any, run: ${preview}. Otherwise specify a policy, for example: ${exampleCommand()}`;
   throw new RelightError("USAGE", `no ${Flag.keep} option specified`, { hint });
 }
 

@@ -101,7 +101,7 @@ async function useConfiguration(command: Command): Promise<void> {
     const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
     if (!named && !(await meansOwnFile(command, path))) return;
     const taken = await takeFromConfiguration(command, path);
-    if (taken.length > 0 && !json) printMessage(`relight: using ${path} for: ${taken.join(", ")}\n`);
+    if (taken.length > 0 && !json) printMessage(`relight: using settings from ${path} (${taken.join(", ")})\n`);
   } catch (error) {
     if (json) printJson(failureJson(commandPath(command), asRelightError(error)));
     throw error;

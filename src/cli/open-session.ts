@@ -112,7 +112,9 @@ export async function openClusterSession(
       throw namingUser(error, `the user of ${account}`, `Check ${Flag.accountContext} and ${Flag.accountCreds}.`);
     }
     if (!cluster.system || error.code !== "AUTH_FAILED") throw error;
-    printMessage(`relight: using the system account only, because the account's user was rejected: ${error.message}\n`);
+    printMessage(
+      `relight: continuing with the system account only, because the regular user was rejected. Cause: ${error.message}\n`,
+    );
   }
   for (const session of [cluster.session, ...cluster.others]) if (session) await reportPending(session.api);
   opening.move();

@@ -10,7 +10,7 @@ interface Hint {
 }
 
 const room =
-  `The server has insufficient storage for the stream, which reserves its full max_bytes. Lower max_bytes with ${Flag.streamConfig}, ` +
+  `A stream reserves its full max_bytes in server storage, even when empty. Lower max_bytes with ${Flag.streamConfig}, ` +
   "delete unused streams, or raise the server's max_file_store or max_memory_store.";
 
 /**
@@ -21,8 +21,8 @@ const hints: readonly Hint[] = [
   {
     says: /required API level|unsupported|decoding error|config error/i,
     hint:
-      "No data is lost, but the data was written by a newer nats-server and this version cannot read it. " +
-      "Upgrade the affected servers to that version or later.",
+      "This nats-server version cannot read data written by a newer version. No data is lost. " +
+      "Upgrade the affected servers to the version that wrote the data, or later.",
   },
   {
     says: /unknown field/,

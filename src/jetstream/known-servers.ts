@@ -14,7 +14,7 @@ export function newerServerNotice(
 ): { readonly text: string; readonly hint: string } | undefined {
   if (!isNewerThanKnown(version)) return undefined;
   return {
-    text: `nats-server ${version.text} is newer than this Relight release supports and is treated as 2.${newestKnown.minor}`,
+    text: `nats-server ${version.text} is newer than this Relight release supports, so it is treated as 2.${newestKnown.minor}`,
     hint: "Upgrade Relight. Until then, test with relight drill restore before you replace a stream or run an undo.",
   };
 }

@@ -225,6 +225,6 @@ export function restoreError(config: StreamConfig, error: ApiErrorBody): Relight
 export function reservedBytes({ max_bytes: bytes = -1 }: StreamConfig, errCode: unknown): string {
   const full = [ApiErrorCode.storageExceeded, ApiErrorCode.memoryExceeded, ApiErrorCode.accountResourcesExceeded];
   return bytes > 0 && full.some((code) => code === errCode)
-    ? `; the stream reserves ${groupDigits(bytes)} bytes (max_bytes)`
+    ? `. The stream reserves ${groupDigits(bytes)} bytes (max_bytes)`
     : "";
 }

@@ -111,10 +111,10 @@ const causes: Readonly<Record<UnfinishedRestore["run"], string>> = {
 /** Says what is the matter with the stream. For a leftover, it ends with what to do. Pure. */
 export function unfinishedText({ name, of, kind, run }: Unfinished): string {
   if (kind === "blocked") return `the stream rejects publishes${causes[run]}`;
-  if (kind === "held") return `the stream's consumers receive no messages${causes[run]}`;
+  if (kind === "held") return `the stream's consumers are not receiving messages${causes[run]}`;
   return run === "running" ? "the stream is in use by a running restore" : leftoverText({ name, of, kind });
 }
 
 /** How to finish the restore of a blocked stream. The server does not know its backup. `stream` may name its account. */
 export const finishHint = (stream: string): string =>
-  `Rerun the interrupted command. An interrupted merge from a repository can also be completed with: ${shellCommand`relight undo ${stream}`}`;
+  `Rerun the interrupted command. If it was a merge from a repository, you can also finish it with: ${shellCommand`relight undo ${stream}`}`;

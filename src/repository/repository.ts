@@ -302,9 +302,9 @@ async function missingConfigHint(store: Store): Promise<string | undefined> {
   if (emptied || !(await store.list("snapshots/").catch(ignoring()))?.length) return emptied;
   const { expiry } = (await readLifecycle(store, undefined)) ?? {};
   return (
-    `The repository still contains snapshots, but they cannot be read because the ${configName} file is missing. ` +
+    `The repository's "${configName}" file is missing, so its snapshots cannot be read. They are still in the repository. ` +
     (expiry ? `Likely cause: ${expiry.text}. Remove the rule. ` : "") +
-    "Recover the file if possible. Otherwise, restore from an off-site copy and create a new repository in another location."
+    "Recover the missing file if possible. Otherwise, restore from an off-site copy and create a new repository in another location."
   );
 }
 

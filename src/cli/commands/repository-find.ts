@@ -112,7 +112,8 @@ function foundRenderer(): Renderer<Searched, FoundMessage> {
 }
 
 function details({ message, snapshots: { count, first, last } }: FoundMessage): string {
-  if (count === 0) return `${messageDetails(message)}            only in the continuous backup (not in a snapshot)\n`;
+  if (count === 0)
+    return `${messageDetails(message)}            found in the continuous backup, but not in any snapshot\n`;
   // This prefix of the id is enough to identify a snapshot.
   const [from, to] = [first, last].map((id) => id.replace(/\..*/, ""));
   return `${messageDetails(message)}            in ${countText(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;

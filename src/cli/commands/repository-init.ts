@@ -98,8 +98,8 @@ async function init(command: Command, flags: InitFlags, store: Store): Promise<I
   const holder = flags.encryption ? await holderOf(command, flags) : undefined;
   const { config } = await Repository.init(store, holder, () => {
     printMessage(
-      "note: this storage does not support conditional writes. This release does not need them, but agents of earlier\n" +
-        "releases do: two such agents could become active at the same time.\n",
+      "note: this storage does not support conditional writes. This Relight version does not need them. With earlier\n" +
+        "versions, two agents could become active at the same time.\n",
     );
   });
   return { address, id: config.id, wasThere: false };

@@ -52,7 +52,7 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   const reached = nameList(asked.map(({ name }) => name ?? ""));
   throw new RelightError(
     "USAGE",
-    `the configuration file has credentials for account ${reached}, but not for ${owner}`,
+    `the configuration file has no credentials for account ${owner} (only for ${reached})`,
     {
       hint: `Specify the target connection with ${Flag.context}, or with ${Flag.server} and credentials.`,
     },

@@ -51,7 +51,7 @@ export function fixedTime(word: string): string {
  */
 export function keepMoment(word: string, earlier: string | undefined, by?: "another shard"): string | undefined {
   if (!typedMoments.get(word)?.isRelative) return undefined;
-  const doubt = "This is the time that the interrupted run used. To use a different time, specify a full timestamp.";
+  const doubt = "Reusing the time from the interrupted run. To use a different time, specify a full timestamp.";
   if (earlier) typedMoments.set(word, { ...requireMoment(earlier), isRelative: true, ...(!by && { doubt }) });
   return fixedTime(word);
 }

@@ -18,7 +18,7 @@ export function renderPruneResult(result: PruneResult, dryRun = false): string {
     ...(trimmed ? trimLines(trimmed, dryRun) : []),
     renewedLocks > 0 && `Locks renewed: ${countText(renewedLocks, "object")}`,
     trimmed && `${dryRun ? "Would free in total" : "Total freed"}: ${formatBytes(freedBytes)}`,
-    pendingBytes > 0 && `A prune after the grace period will free ${formatBytes(pendingBytes)}.`,
+    pendingBytes > 0 && `Prune again after the grace period to free ${formatBytes(pendingBytes)}.`,
   ];
   return `${lines.filter(Boolean).join("\n")}\n`;
 }

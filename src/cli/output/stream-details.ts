@@ -1,6 +1,6 @@
 import stringWidth from "fast-string-width";
 import type { StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { capitalized, formatBytes, groupDigits } from "../../text/text.ts";
+import { capitalized, formatBytes, groupDigits, timeText } from "../../text/text.ts";
 import { formatDuration } from "../../time/duration.ts";
 import { cellText, terminalWidth } from "./print-text.ts";
 import { wrapWords } from "./wrap-text.ts";
@@ -30,7 +30,7 @@ export function renderStreamInfo(info: StreamInfo): string {
     ];
     sections.push(["Cluster", rows.filter(([, value]) => value !== "")]);
   }
-  return renderSections(`Information for Stream ${info.config.name} created ${info.created}`, sections);
+  return renderSections(`Information for Stream ${info.config.name} created ${timeText(info.created)}`, sections);
 }
 
 /** A title and sections of rows, with the labels aligned. */

@@ -56,7 +56,9 @@ export function printEntriesJson(command: "show" | "ls", sites: readonly ShownSt
 
 export function warnOfOtherTimes(states: readonly StreamState[]): void {
   if (states.some(({ until }) => until !== undefined)) {
-    printWarning("the counts are from each stream's backup and may differ at the requested time\n");
+    printWarning(
+      "message counts are from each stream's backup, so they may differ from the counts at the requested time\n",
+    );
   }
 }
 

@@ -20,7 +20,7 @@ export const backupFlags = {
     value: "<time>",
     type: "duration",
     default: "7d",
-    help: "period over which all backed-up messages are compared with the server and repacked; 0 compares all of them now",
+    help: "compare all backed-up messages with the server and repack them gradually over this period; 0 does it all now",
   },
   repack: {
     name: "--repack",
@@ -28,7 +28,7 @@ export const backupFlags = {
   },
   failUntilReleased: {
     name: "--fail-until-released",
-    help: "keep exiting with code 16 until earlier data loss is undone or accepted",
+    help: "exit with code 16 on every run until earlier data loss is undone or accepted",
   },
   allowEmpty: { name: "--allow-empty", help: "do not fail if the account has no streams" },
   follow: { name: "--follow", help: "back up continuously, storing new messages every second" },
@@ -62,7 +62,7 @@ export const backupFlags = {
     value: "<layout>",
     choices: ["directories", "config"],
     default: "directories",
-    help: "one directory per stream, or the file layout of older nats CLI versions",
+    help: "backup layout: one directory per stream (directories), or the files of older nats CLI versions (config)",
   },
   data: { name: "--data", help: "with --layout config: also back up messages, as stream_<S>.tgz" },
 } as const satisfies FlagDeclarations;

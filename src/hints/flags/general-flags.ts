@@ -11,7 +11,7 @@ export const generalFlags = {
     name: "--parallel",
     value: "<n>",
     type: "count",
-    help: "number of streams to restore concurrently (default: 8 small or 2 large)",
+    help: "number of streams to restore concurrently (default: 8 for small streams, 2 for large streams)",
   },
   limit: { name: "--limit", value: "<n>", type: "count", help: "stop after this many messages" },
   force: { name: "--force", short: "-f", help: "replace an existing backup in the directory" },

@@ -100,7 +100,7 @@ export const messageFlags = {
   renumber: { name: "--renumber", help: "renumber the messages from 1" },
   obfuscate: {
     name: "--obfuscate",
-    help: "hash names and subjects and zero all payloads; a key file is written next to the target",
+    help: "replace names and subjects with hashes and payloads with zeros; writes a lookup key file next to the output",
   },
   obfuscationKey: {
     name: "--obfuscation-key",

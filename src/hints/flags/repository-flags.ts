@@ -55,7 +55,7 @@ export const repositoryFlags = {
   siteOrItsServers: {
     name: "--site",
     value: "[name]",
-    help: "site to use; without a name, show the site's servers and accounts",
+    help: "select a site; if the name is omitted, show the site's servers and accounts",
   },
   accountJwt: { name: "--account-jwt", value: "<account>", help: "print only the JWT of this account" },
   writeConfig: {
@@ -106,7 +106,7 @@ export const repositoryFlags = {
     releasedName: "--keep-moments",
     value: "<time>",
     type: "duration",
-    help: "keep continuous backups for point-in-time restores for this long (default: 2d)",
+    help: "how long to keep continuous backup data for point-in-time restores (default: 2d)",
   },
   prune: { name: "--prune", help: "run prune afterwards to free the space" },
   grace: {
@@ -114,7 +114,7 @@ export const repositoryFlags = {
     value: "<time>",
     type: "duration",
     default: "24h",
-    help: "time between marking and deleting unused data; also applies to data already marked",
+    help: "how long unused data stays marked for deletion before it is deleted; also applies to data marked earlier",
   },
   maxRepackSize: {
     name: "--max-repack-size",
@@ -132,7 +132,7 @@ export const repositoryFlags = {
     name: "--to",
     value: "<site>",
     type: "site",
-    help: "move to the servers of this existing site, without connecting to them",
+    help: "move the site to the servers of this other site, without connecting to them",
   },
   newPasswordFile: {
     name: "--new-password-file",
@@ -142,7 +142,7 @@ export const repositoryFlags = {
   writeOnly: { name: "--write-only", help: "create a key that can write and list backups, but cannot read messages" },
   removeOthers: {
     name: "--remove-others",
-    help: "remove all other keys, which cannot decrypt backups made after the rotation",
+    help: "remove the repository's other keys (they cannot decrypt backups made after the rotation)",
   },
   toRepository: { name: "--to", value: "<location>", help: "destination repository" },
   toPasswordFile: {
@@ -170,7 +170,7 @@ export const repositoryFlags = {
     name: "--lost",
     value: "<incident>",
     type: "incident",
-    help: "release all streams of this incident (see relight status)",
+    help: "accept the data loss of all streams in this incident (see relight status)",
   },
   days: {
     name: "--days",

@@ -24,7 +24,7 @@ export const restoreFlags = {
   append: { name: "--append", help: "append the lost messages to the end of the stream; deletes nothing" },
   noAppend: {
     name: "--no-append",
-    help: "rebuild the stream instead of appending, even if that renumbers a work queue",
+    help: "rebuild the stream instead of appending, even if a work queue's messages must be renumbered",
   },
   keepOrder: {
     name: "--keep-order",
@@ -53,7 +53,7 @@ export const restoreFlags = {
     value: "<mode>",
     choices: ["fail", "skip", "merge", "replace", "side-by-side"],
     default: "fail",
-    help: "action if a stream exists: fail, skip, merge the lost messages, replace after a safety backup, or restore under another name",
+    help: "what to do if a stream exists: merge restores the lost messages, replace takes a safety backup first, and side-by-side restores under another name",
   },
   safetyDir: {
     name: "--safety-dir",
@@ -80,7 +80,7 @@ export const restoreFlags = {
   },
   safetySnapshot: {
     name: "--safety-snapshot",
-    help: "save the safety backup as a held snapshot instead of a directory",
+    help: "save the safety backup as a protected (held) snapshot in the repository instead of a directory",
   },
   lost: {
     name: "--lost",
@@ -91,7 +91,7 @@ export const restoreFlags = {
     name: "--to-site",
     value: "<name>",
     type: "site",
-    help: "site of the target servers; required to modify existing streams from another site's backups",
+    help: "site to restore into; required if another site's backups would modify existing streams",
   },
   salvage: {
     name: "--salvage",
@@ -107,13 +107,13 @@ export const restoreFlags = {
     value: "<time>",
     type: "duration",
     default: "10m",
-    help: "with --shard: how long a mirror or sourcing stream waits for its origin's shard to start",
+    help: "with --shard: how long a mirror or sourcing stream waits for the shard that restores its origin stream to start",
   },
   mapAccount: {
     name: "--map-account",
     value: "<old=new>",
     type: "accountPairs",
-    help: "restore an account into a different account, by name or public key; may be repeated; '*=*' matches by name",
+    help: "restore an account into a different account, by name or public key (repeatable); use '*=*' to match all accounts by name",
   },
   whatFits: { name: "--what-fits", help: "if the servers lack capacity, restore only the streams that fit" },
   key: {
@@ -129,7 +129,7 @@ export const restoreFlags = {
   },
   cancel: {
     name: "--cancel",
-    help: "cancel an interrupted undo that has not saved the stream yet, and resume its consumers",
+    help: "cancel an interrupted undo and resume the stream's consumers (only before the undo's safety backup is saved)",
   },
   updateStreams: {
     name: "--update-streams",

@@ -44,7 +44,7 @@ export async function requireSameServers({ system, timeoutMs }: SystemLink, { in
   const [own, other] = [info.server_name, system.info?.server_name];
   throw new RelightError(
     "NO_CREDENTIALS",
-    `the account user is connected to server ${own}, which is not visible to the system account on ${other}`,
+    `the system account (connected to ${other}) cannot see server ${own}, which the regular user is connected to`,
     {
       hint: `Make sure that ${Flag.context} and ${Flag.systemContext} point to the same servers.`,
     },

@@ -133,9 +133,11 @@ export class WaysIn {
         ? `no signing key for this account was found in ${signingKeys}`
         : "none of the specified users belongs to this account",
       ...(unreadable === undefined || !isInJwt ? [] : [`cannot read ${unreadable}`]),
-      ...(failure === undefined ? [] : [`failed to determine the account of one user: ${failure.message}`]),
+      ...(failure === undefined
+        ? []
+        : [`one of the specified users could not be matched to an account: ${failure.message}`]),
     ];
-    return new RelightError("NO_CREDENTIALS", reasons.join("; "), {
+    return new RelightError("NO_CREDENTIALS", reasons.join(". Also, "), {
       context: { account: id },
       hint: calloutOf(jwt) ? calloutHint : isInJwt ? undefined : configuredHint,
     });

@@ -4,6 +4,7 @@ import { RelightError, type RelightErrorOptions } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { systemClock } from "../../system/clock.ts";
+import { timeText } from "../../text/text.ts";
 import { formatDuration } from "../../time/duration.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
@@ -67,7 +68,7 @@ async function diagnose(
     if (expires && expires.getTime() < systemClock.now()) {
       return {
         code: "AUTH_FAILED",
-        reason: `${text}: the credentials expired on ${expires.toISOString()}`,
+        reason: `${text}: the credentials expired at ${timeText(expires.toISOString())}`,
         hint: "Renew the NATS credentials.",
         context: { userHasExpired: true },
       };

@@ -170,7 +170,7 @@ function resolveUser(
   const other = inContext("user");
   if (other) {
     warnings.push(
-      `${user.origin} has no password, so it is sent as a token in addition to the user from ${other.origin}`,
+      `${user.origin} has no password, so it is treated as a token and sent along with the user from ${other.origin}`,
     );
   }
   return { user: other, token: user };

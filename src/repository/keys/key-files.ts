@@ -72,10 +72,9 @@ export async function openKeyFile(
   if (damage ?? withheld) throw damage ?? withheld;
   const kinds = new Set([...closed.values()].map(keyKind));
   const given = unlock.identities ? "age key" : "password";
-  const others = [...kinds]
-    .map((kind) => (kind === given ? `a different ${kind}` : `${kind === "age key" ? "an" : "a"} ${kind}`))
-    .join(" or ");
-  throw new RelightError("WRONG_KEY", `this ${given} does not unlock ${store.address}: ${others} is required`);
+  const accepted = [...kinds].map((kind) => `${kind === "age key" ? "an" : "a"} ${kind}`).join(" or ");
+  const detail = kinds.size === 1 && kinds.has(given) ? "" : ` (the repository accepts ${accepted})`;
+  throw new RelightError("WRONG_KEY", `wrong ${given} for ${store.address}${detail}`);
 }
 
 const idDigits = 12;

@@ -1,4 +1,5 @@
 // The tombstones of changes that retention has removed from log objects. All functions are pure.
+import { timeText } from "../../text/text.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { type Change, type ExpiredChanges, timeOfChange } from "./change.ts";
@@ -56,7 +57,7 @@ export function withExpiredChanges<State extends ChosenState>(
   if (outdated.size === 0) return states;
   const isScopeVoid = [...outdated].some(({ next }) => next === undefined);
   const adjust = (state: State): State => {
-    const warning = `continuous backup data after ${state.entry.takenAt} has expired, so this point in time is approximate`;
+    const warning = `continuous backup data after ${timeText(state.entry.takenAt)} has expired, so this point in time is approximate`;
     if (outdated.has(state))
       return { ...state, entry: withoutScope(state.entry), warnings: [...(state.warnings ?? []), warning] };
     return isScopeVoid ? { ...state, entry: withoutScope(state.entry) } : state;

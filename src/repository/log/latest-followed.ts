@@ -1,5 +1,5 @@
 import { inParallel } from "../../system/in-parallel.ts";
-import { shortNameList } from "../../text/text.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
 import type { Repository } from "../repository.ts";
 import {
   isUnreadable,
@@ -146,7 +146,9 @@ async function statesIn(
     const entry = newest ? followedEntry(newest.base, newest.states.at(-1) as SeenChange) : base;
     const end = newest?.changes.at(-1)?.end;
     const lost = found.find(({ cutOff }) => cutOff && cutOff.seen.at > entry.takenAt)?.cutOff;
-    const hole = lost && `continuous backup ran until ${lost.seen.at}, but its data after ${entry.takenAt} is missing`;
+    const hole =
+      lost &&
+      `continuous backup ran until ${timeText(lost.seen.at)}, but its data after ${timeText(entry.takenAt)} is missing`;
     const warnings = hole ? [...damage, hole] : damage;
     states.set(key, { entry, warnings, ...(damage.length === 0 && { hole }), ...(end && { end }) });
   });

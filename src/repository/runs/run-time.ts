@@ -1,5 +1,5 @@
 import { currentDate } from "../../system/context.ts";
-import { countText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import type { Catalogue, SnapshotName, SnapshotOrder } from "../snapshots/catalogue.ts";
 import { placeBetween } from "../snapshots/misdated-snapshots.ts";
 import { isInFuture } from "../snapshots/times.ts";
@@ -28,21 +28,25 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   await timeline?.correct([]);
   const last = newest.at(-1)?.time ?? new Date(0);
   const next = new Date(Math.max(storeTime.getTime(), last.getTime() + 1));
-  const store = `the storage clock (${storeTime.toISOString()})`;
+  const store = `the storage clock (${timeText(storeTime.toISOString())})`;
   if (timeline === undefined || !isInFuture(last, storeTime)) {
     const host = currentDate();
     const differ = isInFuture(storeTime, host) || isInFuture(host, storeTime);
-    const warning = differ ? `${store} differs from the local clock (${host.toISOString()})` : undefined;
+    const warning = differ ? `${store} differs from the local clock (${timeText(host.toISOString())})` : undefined;
     return { started: next, storeTime, warning };
   }
   const behind = `${store} is earlier than the last backup`;
   const other = currentDate() > last ? currentDate() : await serverClock?.();
   if (other && other > last)
-    return { started: other, storeTime, warning: `${behind}; using the local or NATS server clock for this snapshot` };
+    return { started: other, storeTime, warning: `${behind}, so this snapshot uses the local or NATS server clock` };
   const names = await catalogue.snapshots();
   const future = names.filter(({ time }) => time >= storeTime);
   if (await wasTimeRight(timeline, future, storeTime)) {
-    return { started: next, storeTime, warning: `${behind}; this snapshot is timestamped just after the last backup` };
+    return {
+      started: next,
+      storeTime,
+      warning: `${behind}, so this snapshot is timestamped just after the last backup`,
+    };
   }
   const after = names.at(-future.length - 1)?.time.getTime() ?? 0;
   const moves = await placeBetween(timeline, future, { after, before: storeTime.getTime() });
@@ -51,7 +55,7 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   return {
     started: new Date(Math.max(storeTime.getTime(), moved.getTime() + 1)),
     storeTime,
-    warning: `found ${countText(future.length, "snapshot")} with a future timestamp due to clock skew; the time of ${future.at(-1)?.id} was corrected to ${moved.toISOString()}`,
+    warning: `found ${countText(future.length, "snapshot")} with a future timestamp due to clock skew. The time of snapshot ${future.at(-1)?.id} was corrected to ${timeText(moved.toISOString())}`,
   };
 }
 

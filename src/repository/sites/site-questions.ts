@@ -3,7 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
-import { nameList, timeText } from "../../text/text.ts";
+import { capitalized, nameList, timeText } from "../../text/text.ts";
 import { currentServers, type KnownSite, type Question } from "../known-site.ts";
 
 /** A question with the sites that it is about. */
@@ -57,13 +57,13 @@ export function questionText({ kind, asker, other, displacedAt, name, rivals }: 
   const [first, second] = displacedAt
     ? [
         `has been backed up as ${other.name} since ${timeText(displacedAt)}`,
-        `was previously ${other.name} and is back online`,
+        `used to be ${other.name} and is back online`,
       ]
     : [`has been backed up as ${other.name} so far`, "is new"];
   return (
-    `two sets of servers identify as site ${other.name}. The first (${holder}) ${first}. ` +
-    `The second (${servers}) ${second}, and is backed up separately as site ${asker.name}` +
-    (rivals.length > 0 ? `. The servers of ${nameList(rivals)} also identify as ${other.name}` : "")
+    `two sets of servers claim to be site ${other.name}. The first set (${holder}) ${first}. ` +
+    `The second set (${servers}) ${second}. Its backups are stored separately as site ${asker.name}` +
+    (rivals.length > 0 ? `. The servers of ${nameList(rivals)} also claim to be ${other.name}` : "")
   );
 }
 
@@ -85,7 +85,7 @@ function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion)
   const move = suggested`relight site move ${other.name} --to ${asker.name}`;
   const effect = displacedAt ? " (the first set's snapshots will be set aside)" : "";
   if (kind === "claim" && serversText(currentServers(asker)) === serversText(currentServers(other)) && !displacedAt)
-    return hintWith`Both sets of servers have the same name and address. Only if they are separate installations and the first is ${other.name}, run: ${keep}. If the servers were just restarted or the second is ${other.name}, run: ${move}`;
+    return hintWith`Both sets of servers have the same name and address. If the servers were just restarted, or the second set is ${other.name}, run: ${move}. Only if they are separate installations and the first set is ${other.name}, run: ${keep}`;
   return kind === "claim"
     ? hintWith`To keep the first set of servers as ${other.name}, run: ${keep}. To switch to the second set${effect}, run: ${move}`
     : hintWith`If ${asker.name} is a separate site, run: ${keep}. Only if it replaces ${other.name}, run: ${move}`;
@@ -95,7 +95,7 @@ function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion)
 export const undecided = (question: OpenQuestion, what?: string): RelightError =>
   new RelightError(
     "SITE_UNDECIDED",
-    `${what ? `${what} is blocked by a site conflict: ` : ""}${questionText(question)}`,
+    what ? `${what} is blocked by a site conflict. ${capitalized(questionText(question))}` : questionText(question),
     {
       context: { site: question.other?.name, claimant: question.asker.name },
       hint: questionHint(question),

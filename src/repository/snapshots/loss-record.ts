@@ -67,7 +67,7 @@ export const isNotable = (count: number, purged: number): boolean => count > 0 &
 function unsavedText(purged: number, jobs: PurgedJobs | undefined): string {
   if (!jobs || !isNotable(jobs.maxUnsaved, purged)) return "";
   if (jobs.minUnsaved === purged) return ". None of the purged messages were backed up";
-  return `. Purged messages not in any backup: ${jobs.minUnsaved < jobs.maxUnsaved ? "up to " : ""}${groupDigits(jobs.maxUnsaved)}`;
+  return `. ${jobs.minUnsaved < jobs.maxUnsaved ? "Up to " : ""}${groupDigits(jobs.maxUnsaved)} of the purged messages ${jobs.maxUnsaved === 1 ? "is" : "are"} not in any backup`;
 }
 
 /** ` by user "deploy"`, or nothing if the server has not named the client. */

@@ -36,10 +36,10 @@ export function ruleTo(bucket: BucketRules, action: BucketRule["action"], names 
 export const ruleText = ({ id }: BucketRule): string => (id ? `lifecycle rule "${id}"` : "a lifecycle rule");
 
 export const expiryText = (rule: BucketRule): string =>
-  `${ruleText(rule)} expires objects by age, which will destroy the repository`;
+  `${ruleText(rule)} deletes old objects, which will destroy the repository`;
 
 export const expiryAdvice =
-  "Remove the lifecycle rule, or limit it to noncurrent versions or another prefix. Even the latest backup depends on the oldest keys and data.";
+  "Remove the lifecycle rule, or limit it to noncurrent versions or another prefix. New backups depend on old objects, such as keys and unchanged data.";
 
 /** Adds the advice to a result of `expiryText`. */
 export const expiryWarning = (text: string): string => `${text}. ${expiryAdvice}`;

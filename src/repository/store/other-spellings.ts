@@ -14,7 +14,7 @@ export const seemsRemote = (address: string): boolean =>
 export const holdsRepository = (path: string): boolean => existsSync(join(path, "config"));
 
 export const localAfterAll = (path: string): string =>
-  `${path} looks like a remote location but is a local directory. If this host is lost, the backups are lost too. Use \`relight copy\` to create an off-site copy`;
+  `${path} is a local directory, although its name looks like a remote location. If this host is lost, the backups are lost too. Use \`relight copy\` to create an off-site copy`;
 
 export interface RespelledAddress {
   readonly address: string;

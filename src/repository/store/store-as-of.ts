@@ -2,6 +2,7 @@ import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { currentDate } from "../../system/context.ts";
+import { timeText } from "../../text/text.ts";
 import { type ObjectVersion, objectMissing, type Store } from "./store.ts";
 import { folderOf, originalOf } from "./versions.ts";
 
@@ -37,7 +38,7 @@ export function storeAsOf(store: Store, time: Date): Store {
   const refuse = async (): Promise<never> => {
     throw new RelightError(
       "STORE_DENIED",
-      `${address} is read-only because it was opened as of ${time.toISOString()}`,
+      `${address} is read-only because it was opened as of ${timeText(time.toISOString())}`,
       {
         hint: `Omit ${Flag.asOf}. To keep using this version of the repository, copy it to a new repository with ${Flag.asOf}.`,
       },
@@ -74,7 +75,8 @@ export async function emptiedHint(
   { history, asOf }: Pick<Store, "history" | "asOf">,
   prefix: "config" | "keys/" | "snapshots/",
 ): Promise<string | undefined> {
-  if (asOf) return `Try a different ${Flag.asOf} time. The repository was opened as of ${asOf.toISOString()}.`;
+  if (asOf)
+    return `Try a different ${Flag.asOf} time. The repository was opened as of ${timeText(asOf.toISOString())}.`;
   // The error that gets this hint matters more than a failure here.
   const versionsOf = async (folder: string): Promise<readonly ObjectVersion[]> =>
     (await history?.list(folder, (own) => own.filter(({ name }) => lasting.test(name))).catch(ignoring())) ?? [];
@@ -85,9 +87,10 @@ export async function emptiedHint(
   const all = (await Promise.all(["config", "keys/", "snapshots/"].map(versionsOf))).flat();
   const written = lastOf(all.filter(({ isDeletion, modified }) => !isDeletion && modified.getTime() <= deleted));
   if (written === 0) return undefined;
-  const [when, before] = [deleted, written].map((ms) => new Date(ms).toISOString());
+  const when = timeText(new Date(deleted).toISOString());
+  const before = new Date(written).toISOString();
   return (
     `Repository objects were deleted at ${when}, but the bucket still has their previous versions. ` +
-    `List the backups, then restore with the same ${Flag.asOf} value: ${shellCommand`relight snapshots --as-of ${before}`}`
+    `Pass the same ${Flag.asOf} value to list and to restore the backups: ${shellCommand`relight snapshots --as-of ${before}`}`
   );
 }

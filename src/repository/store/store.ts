@@ -157,7 +157,7 @@ export const deletionRefused = (
 export const objectArchived = ({ address }: Pick<Store, "address">, name: string, tier: string): RelightError =>
   new RelightError(
     "OBJECT_ARCHIVED",
-    `${address}: ${name} is archived in ${tier} and must be thawed before it can be read`,
+    `object ${name} in ${address} is archived in ${tier} and must be thawed before it can be read`,
     {
       context: { name, tier },
     },

@@ -173,7 +173,7 @@ async function findAbsence(
 
 function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {
   if (overwritten === undefined) return [];
-  const text = `object was overwritten at ${timeText(overwritten.toISOString())}; using the original version`;
+  const text = `object was overwritten at ${timeText(overwritten.toISOString())}, so its original version is used instead`;
   return [{ code: "OBJECT_OVERWRITTEN", object: name, text }];
 }
 

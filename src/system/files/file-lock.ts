@@ -49,7 +49,7 @@ export class FileLock implements AsyncDisposable {
         (pid) => pid === undefined,
       );
       if (holder === undefined) return new FileLock(path, life);
-      throw new RelightError("LOCKED", `${what} is locked by another Relight process (PID ${holder})`, {
+      throw new RelightError("LOCKED", `another Relight process (PID ${holder}) is using ${what}`, {
         context: { path },
         hint: `Wait for the other process to finish, or stop it. If Relight is not running on any host, remove ${path}.`,
       });

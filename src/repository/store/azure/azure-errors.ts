@@ -1,4 +1,5 @@
 import { systemClock } from "../../../system/clock.ts";
+import { timeText } from "../../../text/text.ts";
 import { brokenConnection, firstLine, foreignAnswer, networkFailure, type Server } from "../remote/network-failure.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
 import type { AzureAccount } from "./azure-account.ts";
@@ -70,7 +71,7 @@ export function azureFailure(cause: unknown, account: AzureAccount): RemoteFailu
 function refusalHint({ key, sas }: AzureAccount, code: string): string {
   const expiry = new Date(new URLSearchParams(sas).get("se") ?? "");
   if (!key && expiry.getTime() < systemClock.now())
-    return `The SAS token expired at ${expiry.toISOString()}. Generate a new token.`;
+    return `The SAS token expired at ${timeText(expiry.toISOString())}. Generate a new token.`;
   if (code === "KeyBasedAuthenticationNotPermitted")
     return "Shared key access is disabled for this storage account. Use a Microsoft Entra identity.";
   const what = key ? "the account key, the system clock" : sas ? "the SAS token" : "the identity's tenant";

@@ -43,7 +43,7 @@ export async function renewLocks(
     const text = "object locks were not renewed: no permission to read the bucket's retention settings";
     if (signs === "locks") throw notRenewed(bucket, text, rule, inTime(locks.ruleHint), 0);
     if (signs === "none") return { renewed: 0 };
-    const doubt = "no permission to check whether the bucket uses object locks, so no locks were renewed";
+    const doubt = "object locks were not renewed: no permission to check whether the bucket uses them";
     return { renewed: 0, warning: `${doubt}. ${locks.ruleHint}` };
   }
   if (rule === undefined) return { renewed: 0 };
