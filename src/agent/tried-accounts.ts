@@ -27,7 +27,7 @@ export function triedUser(label: string, checks: readonly CheckResult[], isCover
     return [
       {
         what: label,
-        text: `${covered} of ${streams} in account ${listed.account} will be backed up`,
+        text: `will back up ${covered === listed.streams.length ? streams : `${covered} of ${streams}`} in account ${listed.account}`,
         error: undefined,
       },
     ];
@@ -36,7 +36,10 @@ export function triedUser(label: string, checks: readonly CheckResult[], isCover
     listed.streams.length > 0
       ? "Check `include` and `exclude` in the configuration file."
       : "Check that the credentials belong to the intended account.";
-  const message = `no streams to back up in account ${listed.account} (found ${streams})`;
+  const message =
+    listed.streams.length > 0
+      ? `the configuration excludes every stream in account ${listed.account} (${streams})`
+      : `account ${listed.account} has no streams to back up`;
   return [
     failure(label, new RelightError("NO_STREAMS", message, { hint, context: { streams: listed.streams.length } })),
   ];

@@ -57,7 +57,7 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
       async () => {
         await send({ began: [], ended: [] }).catch(isSubject ? undefined : failureOf(name));
         if (isSubject) return `the agent has permission to publish to ${alarms.subject}`;
-        return `${name} ${key === "command" ? "was found" : "is reachable"}; to test delivery, run \`relight agent test-alarm\``;
+        return `${name} ${key === "command" ? "was found" : "is reachable"}. To test delivery, run \`relight agent test-alarm\``;
       },
     ];
   });
@@ -106,7 +106,7 @@ export async function sendTestAlarm(
   };
   const deliveries = channels.map(({ key, name, send }): Attempt => {
     // A script may end with 0 although it has reached nobody.
-    const text = key === "command" ? "exited with code 0; check that the notification arrived" : "test alarm accepted";
+    const text = key === "command" ? "exited with code 0. Check that the notification arrived" : "test alarm accepted";
     return [name, () => send({ began: [alarm], ended: [] }).then(() => text)];
   });
   return await tryAll(context, deliveries);

@@ -45,7 +45,7 @@ export async function rotateKeys(
   await refuseLosingAnyKeys(repository);
   const others = await keyRing.others();
   if (others.length > 0 && !removeOthers && !dryRun) {
-    const message = `${countText(others.length, "other key")} would lose access to future backups: ${others.join(", ")}`;
+    const message = `${countText(others.length, "other key")} would lose access to future backups after the rotation: ${others.join(", ")}`;
     throw new RelightError("USAGE", message, {
       hint: `Pass ${Flag.removeOthers}, then create replacement keys with \`relight key add\`.`,
     });

@@ -59,7 +59,11 @@ export const keepKeys = {
   keep_yearly: optional(of.count, "7", "Keep the last n yearly backups."),
   keep_point_in_time: formerly(
     "keep moments",
-    optional(time.age, "7d", "Point-in-time recovery window for continuously backed-up streams. Default: 2d."),
+    optional(
+      time.age,
+      "7d",
+      "How long to keep point-in-time recovery data for continuously backed-up streams. Default: 2d.",
+    ),
   ),
 } satisfies Keys;
 
@@ -68,9 +72,9 @@ export const streamRetentionKeys = {
 } satisfies Keys;
 
 const targetKeys = {
-  rpo: formerly("lose at most", optional(time.short, "5m", "RPO for these streams.")),
-  rto: formerly("back within", optional(time.short, "10m", "RTO for these streams.")),
-  priority: optional(of.count, "1", "`relight restore` restores streams with a higher priority first."),
+  rpo: formerly("lose at most", optional(time.short, "5m", "Recovery point objective for the matching streams.")),
+  rto: formerly("back within", optional(time.short, "10m", "Recovery time objective for the matching streams.")),
+  priority: optional(of.count, "1", "Restore order. `relight restore` restores streams with a higher priority first."),
   ...streamRetentionKeys,
 } satisfies Keys;
 
@@ -91,11 +95,15 @@ export const accountKeys = {
   ),
   token: optional(of.secretText("a string"), "$NATS_TOKEN", "NATS authentication token, instead of `creds`."),
   nkey: optional(of.path, "app.nk", "NKEY seed file, instead of `creds`."),
-  tls_ca: optional(of.path, "ca.pem", "CA certificate file for `server`. Default: the system trust store."),
-  tls_cert: optional(of.path, "client.pem", "TLS client certificate file for `server`."),
+  tls_ca: optional(
+    of.path,
+    "ca.pem",
+    "CA certificate file used to verify the NATS server. Default: the system trust store.",
+  ),
+  tls_cert: optional(of.path, "client.pem", "TLS client certificate file for the connection to `server`."),
   tls_key: optional(of.path, "client-key.pem", "Private key file for `tls_cert`."),
-  tls_first: optional(of.truth, "true", "Perform the TLS handshake before `server` sends its INFO message."),
-  js_domain: optional(of.text, "hub", "JetStream domain for `server`."),
+  tls_first: optional(of.truth, "true", "Start the TLS handshake before the NATS server sends its INFO message."),
+  js_domain: optional(of.text, "hub", "JetStream domain to use with `server`."),
 } satisfies Keys;
 
 /** The system account, and the ways from there into all others. */
@@ -149,7 +157,7 @@ export const copyPlaceKeys = {
   repository: required(
     of.place,
     "s3://backups-dr/nats",
-    "Location of the copy. Create it with `relight init`. It has its own encryption keys.",
+    "Location of the off-site copy, a separate repository with its own encryption keys. Create it with `relight init`.",
   ),
   ...storeKeys(true),
   ...repositoryKeys,
@@ -171,7 +179,7 @@ export const choiceKeys = {
   expect_deletions: optional(
     list(of.stream),
     '["TENANT_*"]',
-    "Streams that can be deleted without raising an alarm. Their backups then expire. A disk failure still raises an alarm.",
+    "Streams that can be deleted without raising an alarm. Backups of a deleted stream expire normally. A disk failure still raises an alarm.",
   ),
   audit_events: optional(
     of.truth,
@@ -187,7 +195,7 @@ export const promiseKeys = {
     optional(
       time.short,
       "15m",
-      "Recovery point objective: the maximum acceptable data loss. Backups run three times per RPO interval.",
+      "Recovery point objective: the maximum acceptable data loss. By default, backups run three times per RPO interval.",
     ),
   ),
   rto: formerly(
@@ -209,7 +217,7 @@ const webKeys = {
   allow: optional(
     list(of.change),
     "[backup, restore, recover]",
-    "Actions that signed-in users can run. Each action implies `backup`. Default: none.",
+    "Actions that signed-in users can run. `restore` and `recover` also allow `backup`. Default: none.",
   ),
   tls_cert: formerly(
     "certificate",
@@ -234,7 +242,7 @@ export const keys = {
   shard: optional(
     of.shard,
     "0/4",
-    `Shard of this agent as index/count, starting at 0. Overridden by ${Flag.shard} and $RELIGHT_SHARD.`,
+    `This agent's shard, as index/count. The index starts at 0. Overridden by ${Flag.shard} and $RELIGHT_SHARD.`,
   ),
 
   ...promiseKeys,
@@ -243,14 +251,18 @@ export const keys = {
   compare_within: optional(
     time.long,
     "7d",
-    "Each backup compares a portion of the older messages with the server. All messages are compared within this period.",
+    "Period within which every backed-up message is compared with the live stream. Each backup compares a portion.",
   ),
   verify: usual(
     switchable(
       section({
         ...whenKeys,
         every: optional(time.longOrNever, "24h", "Interval between runs, or `never`."),
-        read: usual(of.percentage, "1%", "Percentage of the stored data to read, selected at random."),
+        read: usual(
+          of.percentage,
+          "1%",
+          "Percentage of the stored data that each verification reads, selected at random.",
+        ),
       }),
     ),
     "",
@@ -264,9 +276,9 @@ export const keys = {
         read: usual(
           of.size,
           "1GiB",
-          "Amount of data to read per run, across all replicas. The next run resumes from there.",
+          "Amount of data to read per run, across all replicas. Each run resumes where the previous run stopped.",
         ),
-        rate: usual(of.size, "20MiB", "Maximum read rate per second."),
+        rate: usual(of.size, "20MiB", "Maximum amount of replica data to read per second."),
       }),
     ),
     "",
@@ -285,7 +297,7 @@ export const keys = {
         lift_max_age: optional(
           of.truth,
           "true",
-          `Restore with ${Flag.liftMaxAge}. Otherwise the drill reports how many messages have expired since the backup.`,
+          `Also restore messages older than max_age in drills, like ${Flag.liftMaxAge}. By default, a drill only reports how many have expired.`,
         ),
       }),
     ),
@@ -302,7 +314,7 @@ export const keys = {
           max_repack_size: usual(
             of.size,
             "50GiB",
-            "Maximum amount of data to repack per run and repository when per-stream retention frees space.",
+            "Maximum amount of data that one retention run repacks in each repository. Applies to per-stream retention.",
           ),
         },
         { mainKey: "keep_within" },
@@ -354,7 +366,7 @@ export const keys = {
         subject: optional(
           of.subject,
           "relight.alarms",
-          "NATS subject to publish the `webhook` payload to. Uses the first configured account, or else the system account.",
+          "NATS subject to publish alarms to, in the same JSON format as `webhook`. Uses the first configured account, or the system account if there is none.",
         ),
       },
       { mainKey: "webhook" },

@@ -56,7 +56,9 @@ export class Metrics {
     gauge("agent_working", workingHelp, [], (one) => {
       one.set(isWorking() ? 1 : 0);
     });
-    gauge("backups_paused", "1 while an unhealthy cluster delays backups", [], (one) => one.set(isPaused() ? 1 : 0));
+    gauge("backups_paused", "1 while backups are paused because the cluster is unhealthy", [], (one) =>
+      one.set(isPaused() ? 1 : 0),
+    );
     gauge("shard_running", "1 if the shard's agent is running", ["shard"], (one) => {
       for (const shard of view.facts.shards ?? []) one.set({ shard: shardText(shard) }, shard.isRunning ? 1 : 0);
     });
@@ -75,8 +77,16 @@ export class Metrics {
         }
       });
     };
-    streamGauge("stream_loss_seconds", "Seconds since the latest recovery point", ({ lossMs }) => lossMs / 1_000);
-    streamGauge("stream_loss_target_seconds", "Configured RPO", ({ target }) => target.loseAtMostMs / 1_000);
+    streamGauge(
+      "stream_loss_seconds",
+      "Seconds since the stream's latest recovery point",
+      ({ lossMs }) => lossMs / 1_000,
+    );
+    streamGauge(
+      "stream_loss_target_seconds",
+      "Configured RPO of the stream, in seconds",
+      ({ target }) => target.loseAtMostMs / 1_000,
+    );
     streamGauge(
       "stream_restore_seconds",
       "Restore duration measured or estimated by the last drill",
@@ -91,19 +101,19 @@ export class Metrics {
     );
     streamGauge(
       "stream_proven_timestamp_seconds",
-      "Time of the last successful drill, full or partial",
+      "Time of the stream's last successful restore drill, full or partial",
       ({ provenAt }) => {
         return provenAt === null ? null : Date.parse(provenAt) / 1_000;
       },
     );
     streamGauge(
       "stream_compared_timestamp_seconds",
-      "Time of the backup's last full comparison with the server",
+      "Time when the backup was last fully compared with the live stream",
       (row) => {
         return row.comparedAt === null ? null : Date.parse(row.comparedAt) / 1_000;
       },
     );
-    gauge("stream_unreleased_losses", "Unresolved data loss events", ofStream, (one) => {
+    gauge("stream_unreleased_losses", "Number of data loss events not yet undone or accepted", ofStream, (one) => {
       for (const loss of coveredLosses(view.facts, view.overview)) one.set(labelsOf(loss), loss.backups.length);
     });
     gauge(
@@ -115,10 +125,10 @@ export class Metrics {
           if (check.verifiedAt) one.set(labelsOf(check), Date.parse(check.verifiedAt) / 1_000);
       },
     );
-    gauge("stream_damaged_replicas", "Damaged replicas found by `verify_replicas`", ofStream, (one) => {
+    gauge("stream_damaged_replicas", "Number of damaged replicas found by `verify_replicas`", ofStream, (one) => {
       for (const check of replicaChecks(view.facts)) one.set(labelsOf(check), check.damage?.servers.length ?? 0);
     });
-    gauge("streams_without_backup", "Streams with no backup yet", [], (one) => {
+    gauge("streams_without_backup", "Number of streams with no backup yet", [], (one) => {
       one.set(streamsWithoutBackup(view.facts).length);
     });
     gauge("verified_timestamp_seconds", "Time of the last repository verification", [], (one) => {
@@ -140,7 +150,7 @@ export class Metrics {
       else size.set(view.storedBytes);
     });
     // Released alert rules fire whenever a series exists, so kinds without an alarm must stay absent instead of 0.
-    gauge("alarms", "Active alarms by kind", ["kind"], (one) => {
+    gauge("alarms", "Number of active alarms by kind", ["kind"], (one) => {
       for (const { kind } of view.alarms) one.inc({ kind });
     });
     gauge("alarm_info", "1 for each active alarm", alarmLabelNames, (info) => {

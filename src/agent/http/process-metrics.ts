@@ -15,7 +15,7 @@ export class ProcessMetrics {
     const registers = [this.registry];
     this.#jobs = new Counter({
       name: "relight_jobs_total",
-      help: "Finished jobs by kind and result",
+      help: "Number of finished agent jobs by kind and result",
       registers,
       // Prometheus reserves the label "job".
       labelNames: ["kind", "result"],
@@ -30,7 +30,7 @@ export class ProcessMetrics {
     });
     this.#addedBytes = new Counter({
       name: "relight_backup_added_bytes_total",
-      help: "Bytes added by snapshots, excluding continuous backup",
+      help: "Bytes added to the repository by snapshots, excluding continuous backup",
       registers,
     });
     this.#reloadSuccessful = new Gauge({

@@ -69,7 +69,7 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
   child.on("error", ({ code }: NodeJS.ErrnoException) => fail(`cannot start the command in ${cwd}: ${code}`, code));
   child.on("exit", (code, signal) => {
     if (code === 0) resolve();
-    else fail(isNotFound(code) ? "command not found" : `command failed with ${signal ?? `exit code ${code}`}`, code);
+    else fail(isNotFound(code) ? "command not found" : `failed with ${signal ?? `exit code ${code}`}`, code);
   });
   // A program need not read its input.
   child.stdin?.on("error", () => {}).end(input);

@@ -223,7 +223,7 @@ export class AuditListener implements AuditedSnapshots {
   #warnOfPermission(account: string): void {
     if (this.#hasWarnedOfPermission) return;
     this.#hasWarnedOfPermission = true;
-    const message = `queue purges will not be detected${inAccount(account)}`;
+    const message = `cannot detect work queue purges${inAccount(account)}, because the user is not allowed to subscribe to audit events`;
     const hint = `Allow the backup user to subscribe to "${auditSubject}".`;
     this.#options.onWarning(new RelightError("PERMISSION_DENIED", message, { hint }));
   }

@@ -6,7 +6,17 @@ import type { Stall } from "./watchdog.ts";
 
 /** What is wrong with the streams of a stall, without their names. Pure. */
 export const stallText = ({ since, cause }: Stall): string =>
-  `no changes saved since ${timeText(since)}: ${cause.message}`;
+  `no changes saved since ${timeText(since)}. Cause: ${cause.message}`;
+
+/** `what` is part of the released JSON, so only the text output uses these names. */
+const operations: ReadonlyMap<string, string> = new Map([
+  ["the snapshot", "taking a snapshot"],
+  ["the snapshot of changed streams", "taking a snapshot of changed streams"],
+  ["the store", "writing to the repository"],
+  ["the servers", "checking which site the servers belong to"],
+]);
+
+const operationOf = (what: string): string => operations.get(what) ?? `continuous backup of ${what}`;
 
 /** An event as a sentence for a log. Pure. */
 export function followText(event: FollowEvent): string {
@@ -14,8 +24,8 @@ export function followText(event: FollowEvent): string {
   if (event.kind === "trouble" && event.stall)
     return `continuous backup stalled for ${event.what}: ${stallText(event.stall)}`;
   if (event.kind === "recovered" && event.stall) return `continuous backup resumed for ${event.what}`;
-  if (event.kind === "trouble") return `problem with ${event.what}: ${event.error.message}`;
-  if (event.kind === "recovered") return `resolved: problem with ${event.what}`;
+  if (event.kind === "trouble") return `${operationOf(event.what)} failed: ${event.error.message}`;
+  if (event.kind === "recovered") return `resolved: ${operationOf(event.what)} is no longer failing`;
   if (event.kind === "interrupted")
     return `continuous backup of ${keyOf(event)} is paused until the next snapshot: ${event.reason}`;
   const every = (ms: number): string => `every ${durationWords(ms).replace(/^1 /, "")}`;
@@ -24,5 +34,5 @@ export function followText(event: FollowEvent): string {
   const polled = `${keyOf(event)} is polled ${every(event.withinMs)}${sooner}`;
   if (event.by === "consumer") return `${keyOf(event)} is backed up in real time, as messages arrive`;
   if (event.mayGetConsumer) return `${polled} when idle, and backed up in real time when busy`;
-  return `${polled}; messages that arrive and are removed between polls are not backed up`;
+  return `${polled}. Messages that arrive and are removed between polls are not backed up`;
 }

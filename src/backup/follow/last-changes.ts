@@ -92,7 +92,7 @@ export function lacksError(unread: readonly Stall[], unstored: RelightError | un
   const lines = [
     ...(unstored ? [unstored.message] : []),
     ...unread.slice(0, causesShown).map(({ streams, cause }) => {
-      return `failed to back up the latest changes to ${shortNameList(streams.map(keyOf))}: ${cause.message}`;
+      return `failed to back up the latest changes to ${shortNameList(streams.map(keyOf))}. Cause: ${cause.message}`;
     }),
     ...(more > 0 ? [`${countText(more, "more stream")} also failed`] : []),
   ];

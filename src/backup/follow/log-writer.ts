@@ -114,7 +114,7 @@ export class LogWriter {
     const silent = this.#silence;
     return new RelightError(
       "STORE_FAILED",
-      `${silent}; the latest changes to ${shortNameList(streams)} are not backed up`,
+      `${silent}. The latest changes to ${shortNameList(streams)} are not backed up`,
       {
         hint: "Check the repository storage. The next backup will save the messages that are still in the streams.",
         context: { streams },

@@ -26,6 +26,6 @@ export function lostAtRestart(
   // A cluster makes the same stream again, and empty. No command does that.
   const isRestart = cluster ? kind === "went-back" : record.serverId !== undefined && record.serverId !== serverId;
   if (!isRestart) return undefined;
-  const text = `a server restart emptied this in-memory stream; an undo can restore ${countText(live.count, "message")} from the last backup`;
+  const text = `a server restart emptied this in-memory stream. \`relight undo\` can restore ${countText(live.count, "message")} from the last backup`;
   return [{ code: "restarted", text }];
 }

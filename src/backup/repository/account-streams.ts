@@ -192,7 +192,7 @@ function unlistedNote(account: string, error: RelightError): Unexpected {
     account,
     stream: "*",
     code: "incomplete",
-    text: `cannot list streams (${cause}); new streams may be missing from the backup`,
+    text: `cannot list streams (${cause}), so new streams may be missing from the backup`,
   };
 }
 

@@ -374,7 +374,7 @@ function wholeAccounts(
 function archiveWarning(packs: number): string | undefined {
   if (packs === 0) return undefined;
   return (
-    `recent backups have ${countText(packs, "pack")} in an archive storage tier, so messages that are still in the streams will be uploaded again. ` +
+    `recent backups have ${countText(packs, "pack")} in archive storage. The affected messages will be uploaded again if they are still on the server. ` +
     "List the data that must be thawed before a restore: relight verify"
   );
 }

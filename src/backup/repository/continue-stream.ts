@@ -4,6 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { type KeyedHash, marked, markOf } from "../../repository/snapshots/keyed-hash.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { timeText } from "../../text/text.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -89,7 +90,7 @@ export class ContinuityCheck {
     if (this.#tooYoung > this.confirmed) return rewritten(stream, this.#tooYoung);
     // An empty stream has no messages to recognise it by, and nothing to lose.
     if (hasSameCreation(this.#known, info) || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
-    return `the stream was recreated on ${info.created} and contains none of the latest messages from the backup of ${takenAt}`;
+    return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the backup of ${timeText(takenAt)}`;
   }
 }
 
@@ -108,8 +109,8 @@ export function otherStream(before: StreamRecord, { created, state }: StreamInfo
   // A backup may have read on after the state that it saw.
   const ended = Math.max(before.state.last_seq, before.live.last);
   if (state.last_seq >= ended) return undefined;
-  const again = created === before.created ? "" : ` (stream recreated on ${created})`;
-  return `the last sequence dropped from ${ended} to ${state.last_seq} since the backup of ${before.takenAt}${again}`;
+  const again = created === before.created ? "" : `. The stream was recreated at ${timeText(created)}`;
+  return `the last sequence dropped from ${ended} to ${state.last_seq} since the backup of ${timeText(before.takenAt)}${again}`;
 }
 
 export interface StreamEnd {

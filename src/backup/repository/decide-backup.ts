@@ -167,7 +167,7 @@ export function notesOf(
 ): readonly Loss[] {
   const notes: Loss[] = [];
   if (missing.length > 0) {
-    const text = `consumers did not respond, so their state from the last backup (if any) was kept: ${missing.join(", ")}`;
+    const text = `${missing.length === 1 ? "consumer" : "consumers"} ${missing.join(", ")} did not respond. Consumer state from the last backup, if any, was kept`;
     notes.push({ code: "consumers-missing", text });
   }
   if (unlistedConsumers) {

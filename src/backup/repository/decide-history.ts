@@ -119,7 +119,7 @@ function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): Hi
   };
   const differed = checked?.kind === "differed" ? checked : undefined;
   if (differed) {
-    const text = `earlier backups do not match the server, so the stream was backed up again; ${differed.difference.text}`;
+    const text = `earlier backups do not match the server, so the stream was backed up again. Difference: ${differed.difference.text}`;
     notes.push({ code: "differed", text });
     // The server may be the one that is wrong.
     if (differed.hasOtherMessages) pinned = { isContinued: false, reason: text };

@@ -30,7 +30,7 @@ export function findLoss(
   const code = compareStates({ record: known }, { messages: { stream, times } });
   if (!code) return undefined;
   const count = `${groupDigits(known.live.difference(stream.live).count)} of ${countText(known.live.count, "message")}`;
-  return { code, text: `the stream lost ${count} since the last backup (not explained by stream limits)` };
+  return { code, text: `the stream lost ${count} since the last backup. Its limits do not explain the loss` };
 }
 
 /** The same, but a bucket is asked whether only deleted keys have gone. Never throws, but for CANCELLED. */

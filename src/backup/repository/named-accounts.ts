@@ -117,6 +117,6 @@ export const vanishedSince = (
     .filter(({ vanishedAt, isRestart }) => vanishedAt === null && !isRestart)
     .map(({ account, stream }) => {
       const warning = maybeNotLoaded?.has(keyOf({ account, stream })) ? `. ${loadFailureWarning}` : "";
-      const text = `the stream no longer exists on the server; its last backup was kept${warning}`;
+      const text = `the stream no longer exists on the server. Its last backup was kept${warning}`;
       return { account, stream, code: "vanished", text };
     });

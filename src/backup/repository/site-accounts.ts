@@ -204,7 +204,7 @@ export class SiteAccounts implements AccountsOfRun {
     const isCutOff =
       isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity) && domain !== null;
     const why = isCutOff ? `JetStream domain ${domain} did not respond` : error.message;
-    const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
+    const which = `failed to back up ${countText(streams.length, "stream")} (${shortNameList(streams)}). Cause: `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
       cause: error,
       hint: isCutOff ? cutOffHint(domain) : error.hint,

@@ -60,7 +60,7 @@ export async function mayHaveMoved(
 }
 
 export const newSiteText = ({ name, servers, others }: NewSite): string =>
-  `First backup of new site ${name} (${servers}).\nIts backups are stored separately from the backups of ${shortNameList(others)}`;
+  `First backup of new site ${name} (${servers}).\nBackups of ${name} are stored separately from the backups of ${shortNameList(others)}`;
 
 export const newSiteHint = ({ formerSite }: NewSite): Hint | undefined =>
   formerSite === undefined
@@ -75,14 +75,14 @@ export function movedText({
 }: Found & { readonly before: KnownSite | undefined }): string | undefined {
   if (before === undefined || before.movedAt === site.movedAt) return undefined;
   const former = currentServers(before);
-  return `Site ${site.name} has moved to ${serversText(servers)}.\nPrevious location: ${serversText(former)}.\nIf the previous servers are still in use, back them up now. Relight will then ask which servers belong to the site`;
+  return `Site ${site.name} has moved to ${serversText(servers)}.\nPrevious location: ${serversText(former)}.\nIf the previous servers are still in use, back them up now. If both sets of servers claim to be site ${site.name}, Relight will ask you to choose`;
 }
 
 /** For a command that needs backups of the servers. */
 export const noBackupsOf = (news: NewSite): RelightError =>
   new RelightError(
     "SITE_MISMATCH",
-    `no backups found for ${news.servers}; the repository contains backups of ${shortNameList(news.others)}`,
+    `no backups found for ${news.servers}. The repository only contains backups of ${shortNameList(news.others)}`,
     {
       hint: hintWith`Check the server URL and the repository location.${news.formerSite ? " " : ""}${newSiteHint(news) ?? ""}`,
     },

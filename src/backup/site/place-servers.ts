@@ -125,7 +125,7 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
     throw mismatch(named, servers, `the servers belong to site ${other.site.name}`, other.site);
   const placement = await succeeding(search, match, vacant);
   if (placement.claim && search.purpose === "restore")
-    throw mismatch(named, servers, "other servers also identify as this site");
+    throw mismatch(named, servers, "two sets of servers claim to be this site");
   return placement.claim ? placement : { ...placement, name: named.name };
 }
 
@@ -187,7 +187,7 @@ async function withNewName(search: Search, name: string, match: Match | undefine
 const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string, found?: KnownSite): RelightError =>
   new RelightError("SITE_MISMATCH", `${serversText(live)} does not match site ${site.name}: ${why}`, {
     context: { site: site.name },
-    hint: hintWith`${found ? `Check the server URL, or pass ${Flag.site} ${found.name}. Use "site rename" to rename a site` : "Check the server URL and the site name"}. If site ${site.name} has moved to these servers, record the move: ${suggested`relight site move ${site.name}`}`,
+    hint: hintWith`${found ? `Check the server URL, or pass ${Flag.site} ${found.name}. To rename a site, use \`relight site rename\`` : "Check the server URL and the site name"}. If site ${site.name} has moved to these servers, record the move: ${suggested`relight site move ${site.name}`}`,
   });
 
 const otherName = (site: KnownSite, live: readonly SeenServer[], name: string): RelightError =>

@@ -5,6 +5,7 @@ import { type Manifest, type ManifestConsumer, manifestVersion } from "../../for
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isLasting } from "../../jetstream/held-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { countText, groupDigits } from "../../text/text.ts";
 import { missingConsumers } from "./listed-consumers.ts";
 import type { StreamMovement } from "./stream-movement.ts";
 import type { Taken } from "./take-proven-archive.ts";
@@ -28,18 +29,18 @@ export function buildManifest(input: ManifestInput): Manifest {
   for (const consumer of input.consumersRequested ? consumers : []) {
     if (consumer.archived === "absent") {
       input.notes.push(
-        `consumer "${consumer.name}" is not in the archive (stored in memory or on another server); its configuration ` +
+        `consumer "${consumer.name}" is not in the archive (stored in memory or on another server). Its configuration ` +
           `and position were saved in the manifest${isLasting(consumer.config) ? ". Relight can restore this consumer, but the nats CLI cannot" : ""}`,
       );
     } else if (consumer.archived === "behind") {
       input.notes.push(
-        `the archived state of consumer "${consumer.name}" lags behind its leader; some messages will be redelivered after a restore`,
+        `the archived state of consumer "${consumer.name}" lags behind its leader, so some messages will be redelivered after a restore`,
       );
     }
   }
   if (input.consumers.unlisted) {
     input.notes.push(
-      `cannot list consumers (no meta leader); the archive contains only the consumers on the stream leader (${report.consumers.length})`,
+      `consumers may be missing from the backup because the cluster has no meta leader. The archive contains only the ${countText(report.consumers.length, "consumer")} on the stream leader`,
     );
   }
   input.notes.push(...missingConsumers(input.consumers));
@@ -88,7 +89,7 @@ function checksPassed({ received, verdict }: ManifestInput): string[] {
     checks.push("end-of-archive marker");
   }
   checks.push(...(received.checks ?? []));
-  checks.push(`${verdict.found} messages found, at least ${verdict.required} required`);
+  checks.push(`found ${countText(verdict.found, "message")} (expected at least ${groupDigits(verdict.required)})`);
   return checks;
 }
 

@@ -22,7 +22,7 @@ import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { clockOf, currentDate } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
-import { countText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
 
 export interface CaptureArchiveOptions extends ReceiveOptions {
@@ -126,7 +126,7 @@ function captureNotes(
 ): string[] {
   const seconds = ((ended.getTime() - began.getTime()) / 1000).toFixed(1);
   const notes = [
-    `read message by message (${captured.methods.join(", ") || "no messages"}) ${why}. Messages published after ${began.toISOString()} are not included. ` +
+    `messages were read individually ${why} (method: ${captured.methods.join(", ") || "none"}). Messages published after ${timeText(began.toISOString())} are not included. ` +
       `Deletes and acks are accurate to within ${seconds} s`,
     ...rolledBackNotes(consumerInfos),
   ];

@@ -69,22 +69,22 @@ export function serverNotes(config: StreamConfig, rules: VersionRules): readonly
   if (rules.snapshotBlocksDeletes && (config.num_replicas ?? 1) > 1 && config.retention !== "limits") {
     notes.push(
       "this nats-server version rejects acks and deletes on the leader during a snapshot, which can cause replicas of " +
-        "work-queue and interest streams to diverge; upgrade to 2.11.12, 2.12.3 or newer",
+        "work-queue and interest streams to diverge. Upgrade to 2.11.12, 2.12.3 or newer",
     );
   }
   const limits = [config.max_bytes, config.max_msgs, config.max_age, config.max_msgs_per_subject];
   // -1 and 0 mean no limit.
   if (rules.limitsWaitForSnapshot && limits.some((limit) => Number(limit ?? 0) > 0)) {
     notes.push(
-      "this nats-server version does not enforce stream limits until a snapshot finishes; " +
-        "allow extra storage for messages published during the backup, or upgrade to 2.10 or newer",
+      "this nats-server version does not enforce stream limits until a snapshot finishes. " +
+        "Allow extra storage for messages published during the backup, or upgrade to 2.10 or newer",
     );
   }
   const mirrored = config.mirror?.name;
   if (mirrored !== undefined && /^(?:KV|OBJ)_/.test(mirrored)) {
     notes.push(
-      `this stream mirrors bucket ${mirrored} and contains only the entries replicated so far, under the origin's subjects; ` +
-        `back up ${mirrored} as well`,
+      `this stream mirrors bucket ${mirrored} and contains only the entries replicated so far, under that bucket's subjects. ` +
+        `Back up ${mirrored} as well`,
     );
   }
   return notes;

@@ -192,7 +192,7 @@ const following = (
   selection: Selection,
   flags: Flags,
 ): CommandDefinition<RepositoryBackup, FollowEvent | FollowedSnapshot> => ({
-  stopping: "saving the latest changes",
+  stopping: "backing up the latest changes before exiting",
   storesAtStop: true,
   call: async ({ command, signal, clock, onEvent, use }) => {
     const loading = Promise.all([
@@ -239,7 +239,7 @@ const following = (
         });
       } catch (error) {
         if (!isRelightError(error, "SITE_CHANGED") || signal.aborted) throw error;
-        printMessage(`${error.message}; restarting continuous backup.\n`);
+        printMessage(`Restarting continuous backup: ${error.message}\n`);
         await clock.sleep(1_000, signal);
       }
     }

@@ -99,7 +99,7 @@ export function registerRepositoryCheck(parent: Command): void {
 
 const renderer: Renderer<Checked, SetupCheck> = {
   eventText({ name, text, warning, error }) {
-    printText(`${error ? "FAILED" : warning ? "note  " : "ok    "}  ${name}: ${text}\n`);
+    printText(`${error ? "FAILED" : warning ? "NOTE  " : "ok    "}  ${name}: ${text}\n`);
     if (error || warning) printText(`        ${error ? suggest(hintOf(error)) : warning}\n`);
   },
   text({ checks, report }) {

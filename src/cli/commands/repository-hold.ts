@@ -8,7 +8,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { consumerNames } from "../../restore/plan/consumer-names.ts";
 import { releaseJson } from "../../results/repository-json.ts";
-import { countText, shortNameList } from "../../text/text.ts";
+import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
@@ -132,7 +132,9 @@ function releaseIncident(
         const messages = plans.flatMap(({ kept }) => kept).reduce((sum, one) => sum + one.messages, 0);
         const names = shortNameList(plans.map(({ entry }) => keyOf(entry)));
         const what = `${countText(plans.length, "stream")} (${countText(messages, "message")})`;
-        printText(`${dryRun ? "Would release" : "Released"} the retained backups of ${what}: ${names}\n`);
+        printText(
+          `${dryRun ? "Would apply normal retention" : "Normal retention applies"} again to the backups of ${what}: ${names}\n`,
+        );
       },
       json: (plans, exitCode) =>
         printSummary("release", exitCode, { dry_run: dryRun, streams: plans.map(releaseJson) }),
@@ -153,9 +155,13 @@ function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dr
     if (!who) printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);
     return;
   }
-  printText(`${dryRun ? "Would release" : "Released"} the retained backups of ${account}/${stream}:\n`);
+  printText(
+    `${dryRun ? "Would apply normal retention" : "Normal retention applies"} again to these backups of ${account}/${stream}:\n`,
+  );
   for (const { takenAt, messages, reason } of kept) {
-    printText(`  ${countText(messages, "message")} as of ${takenAt}: ${reason}\n`);
+    printText(
+      `  Backup of ${timeText(takenAt)} (${countText(messages, "message")}), kept because ${reason.replace(/^it /, "the stream ")}\n`,
+    );
   }
   const restore = suggested`relight restore latest ${account}/${stream} --at ${kept[0]?.takenAt} --as ${isGone ? undefined : `${stream}_BEFORE`}`;
   printText(

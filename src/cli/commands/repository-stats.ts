@@ -50,8 +50,8 @@ function deletedRows({ deleted, streams }: RepositoryStats): readonly (readonly 
   const rows: readonly (readonly [string, string | false])[] = [
     ["Deleted Messages", groupDigits(restorable + leftOver)],
     ["By Stream", most.length > 0 && shortCommaList(most.map((one) => `${one.stream} (${groupDigits(one.deleted)})`))],
-    ["Restorable", restorable > 0 && `${groupDigits(restorable)} (until their snapshots and recovery points expire)`],
-    ["In Shared Packs", leftOver > 0 && `${groupDigits(leftOver)} (until repacked and pruned)`],
+    ["Restorable", restorable > 0 && `${countText(restorable, "message")} (until their backups expire)`],
+    ["In Shared Packs", leftOver > 0 && `${countText(leftOver, "message")} (until repacked and pruned)`],
     [
       "Not Counted",
       unlistedSince !== undefined &&
@@ -61,7 +61,10 @@ function deletedRows({ deleted, streams }: RepositoryStats): readonly (readonly 
       "Unfinished Runs",
       unfinishedBytes > 0 && `${formatBytes(unfinishedBytes)} of the unreferenced data cannot be pruned yet`,
     ],
-    ["Kept Until Released", keptStreams.length > 0 && `earlier backups of ${shortCommaList(keptStreams)}`],
+    [
+      "Exempt From Retention",
+      keptStreams.length > 0 && `earlier backups of ${shortCommaList(keptStreams)} (until released)`,
+    ],
     ["Held Snapshots", heldSnapshots.length > 0 && shortCommaList(heldSnapshots)],
   ];
   return rows.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
@@ -82,10 +85,15 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
         ["Streams", groupDigits(streams.length)],
         ["Unique Messages", formatBytes(bytes)],
         ["Stored", `${formatBytes(storedBytes)} in ${countText(packs, "pack")}`],
-        ["As Full Backups", `${formatBytes(fullBytes)}${ratio}`],
+        ["Size as Full Backups", `${formatBytes(fullBytes)}${ratio}`],
         ["Reclaimable", formatBytes(spareBytes)],
         ...(log
-          ? [["Continuous Backup", `${formatBytes(log.bytes)} more in ${countText(log.objects, "object")}`] as const]
+          ? [
+              [
+                "Continuous Backup",
+                `${formatBytes(log.bytes)} in ${countText(log.objects, "object")}, in addition to the packs`,
+              ] as const,
+            ]
           : []),
       ],
     ],

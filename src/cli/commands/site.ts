@@ -135,13 +135,13 @@ function registerMove(parent: Command): void {
             if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} remain in the repository.\n`);
             if (setAside > 0) {
               printText(
-                `${dryRun ? "Would set" : "Set"} aside ${countText(setAside, "snapshot")} of ${site} taken from other servers. Set-aside snapshots can still be listed and restored by ID.\n`,
+                `${dryRun ? "Would set" : "Set"} aside ${countText(setAside, "snapshot")} of ${site} taken from other servers. Undo ignores set-aside snapshots, but you can still list them and restore them by ID.\n`,
               );
             }
             if (stillAside) warnOnce(stillAsideText(site, stillAside));
             if (!dryRun && (stillAside || replaced.length + setAside > 0))
               printText(
-                `Run a backup now. Until then, \`latest\` for site ${site} does not refer to the most recent backup of the new servers.\n`,
+                `Run a backup now so that \`latest\` refers to the newest backup of site ${site} on its new servers.\n`,
               );
           },
           json: ({ setAside, stillAside, ...moved }, exitCode) =>
@@ -245,7 +245,7 @@ async function ask(lines: readonly string[], { yes }: Flags, signal: AbortSignal
   if (!process.stdin.isTTY) {
     throw new RelightError(
       "USAGE",
-      `${lines.join(" ")} Cannot ask for confirmation without a terminal, so nothing was changed`,
+      `confirmation is required, but stdin is not a terminal. Nothing was changed.\n${lines.join("\n")}`,
       {
         hint: `Pass ${Flag.yes} to confirm.`,
       },

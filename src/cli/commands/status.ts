@@ -127,7 +127,7 @@ const renderer: Renderer<readonly SiteStatus[]> = {
       if (site !== undefined && areMany) printSiteHeading(site, index);
       // Both sides of a claim have its alarm.
       printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) }, holds);
-      if (status.alarms.some(({ id }) => questions.has(id))) printText("See the site conflict above.\n");
+      if (status.alarms.some(({ id }) => questions.has(id))) printText("Resolve the site conflict described above.\n");
       for (const { id, kind } of status.alarms) if (kind === "site") questions.add(id);
     }
   },

@@ -31,7 +31,7 @@ export const backupEvents = (): Required<
 export function renderBackup({ manifest, directory, movements, notes }: StreamBackupResult): string {
   const { archive, content, times } = manifest;
   const lines = [
-    `Received ${formatBytes(archive.bytes)} compressed data for stream "${manifest.stream}" in ${formatSeconds(times.seconds)}, ` +
+    `Received ${formatBytes(archive.bytes)} of compressed data for stream "${manifest.stream}" in ${formatSeconds(times.seconds)}, ` +
       `${formatBytes(content.decodedBytes)} uncompressed`,
     `Verified: ${countText(content.messages, "message")}` +
       (content.messages > 0 ? `, sequences ${content.firstSequence} to ${content.lastSequence}` : "") +

@@ -92,14 +92,14 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
     unexpected.filter(({ code }) => code !== "failed"),
     nameOf,
   );
-  printNote(postponed.map(nameOf), "skipped because a restore is in progress; the last backup was kept");
+  printNote(postponed.map(nameOf), "skipped because a restore is in progress. The last backup was kept");
   printNote(blocked.map(nameOf), "clients are blocked by an unfinished restore");
   const lost = [...unexpected.filter(needsUndo), ...blocked];
   const found = new Set(lost.map(keyOf));
   const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;
   printUndoCommands(lost, connectionOf, backup.goneAccounts);
   printNote(backup.deletedCopies.map(nameOf), "restored copy was deleted (not counted as data loss)");
-  printNote(backup.expectedDeletions.map(nameOf), "deleted as expected; the backups will expire");
+  printNote(backup.expectedDeletions.map(nameOf), "deleted as expected (expect_deletions), so the backups will expire");
   printUnreleasedLosses(
     losses.filter((one) => !found.has(keyOf(one))),
     connectionOf,

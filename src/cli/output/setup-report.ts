@@ -61,7 +61,7 @@ function ofVariables({ environment }: FinishedSetup): readonly string[] {
   if (!environment) return [];
   const { path, names } = environment;
   return [
-    `Only the systemd service reads ${path}.`,
+    `The variables in ${path} apply only to the systemd service.`,
     `When you run relight manually, set these variables: ${names.join(", ")}`,
   ];
 }

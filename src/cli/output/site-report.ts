@@ -89,7 +89,7 @@ export function printWrittenConfigs(directory: string, files: readonly WrittenCo
       renderTable(["File", "nats-server", ""], rows),
       ...(items.length > 0 ? [`To do:\n${items.join("")}`] : []),
       "Update any addresses and directories that have changed since the backup.\n" +
-        "JetStream encryption keys and default_sentinel are not backed up. Add them if used.\n" +
+        "JetStream encryption keys and default_sentinel are not backed up. If you use them, add them to the server configuration.\n" +
         "Start each server from the output directory with nats-server -c FILE.\n",
     ].join("\n"),
   );

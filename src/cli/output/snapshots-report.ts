@@ -69,7 +69,7 @@ async function printList(
   const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));
   if (log)
     printText(
-      `\nContinuous backup: ${since} to ${until}\nRestoring \`latest\` or a point in time includes this data.\n`,
+      `\nContinuous backup: ${since} to ${until}\nRestores of \`latest\` or a point in time include the continuous backup.\n`,
     );
   printRestores(restores);
   printUnreleasedLosses(losses);

@@ -4,14 +4,13 @@ import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
-import type { Shard } from "../../repository/snapshots/shard.ts";
+import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
 import { withinSite } from "../../repository/store/site-folder.ts";
 import type { Damage } from "../../repository/verify/findings.ts";
 import { findingsText } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verification-reports.ts";
 import { lateShardsJson, liveStreamJson } from "../../results/repository-json.ts";
 import { countText, groupDigits, shortNameList } from "../../text/text.ts";
-import { ofShard } from "./late-shards.ts";
 import { printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { suggest } from "./suggest.ts";
@@ -70,11 +69,14 @@ function printVerified(
       one.objects.length > 1 ? `         also affects ${countText(one.objects.length - 1, "more object")}\n` : "";
     printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
-  const counts = `${ofShard(shard)}${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
+  const scope = shard ? ` for shard ${shardText(shard)}` : "";
+  const read = messages > 0 ? `, and read ${countText(messages, "message")}` : "";
+  const checked = `Checked ${countText(snapshots, "snapshot")} and ${countText(packs, "pack")}${scope}${read}.`;
   const whole = lacksShard || lifecycle?.expiry ? "No damage found" : "No errors found";
   const nothing = accepted.length > 0 ? "No new damage found" : whole;
-  const verdict = findingsText({ damages, unavailable }) || nothing + (lacksShard ? ", but a shard did not run" : "");
-  printText(`${verdict} (${counts})\n`);
+  const verdict =
+    findingsText({ damages, unavailable }) || nothing + (lacksShard ? ", but a shard has missed its backup" : "");
+  printText(`${checked} ${verdict}.\n`);
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
   printText(suggest(damageAdvice(damages.filter(({ code }) => code !== "OBJECT_OVERWRITTEN"))));
   if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {
@@ -107,8 +109,8 @@ export function damageAdvice(damages: readonly Damage[]): Hint {
   if (has("packs/")) {
     advice.push(
       hintWith`The next backup will re-upload damaged messages that are still on the server.\n`,
-      hintWith`Keep the affected snapshots: their other streams can still be restored, and\n`,
-      hintWith`restore ${Flag.salvage} recovers the readable part of a damaged stream.\n`,
+      hintWith`Keep the affected snapshots, because their other streams can still be restored.\n`,
+      hintWith`To recover the readable part of a damaged stream, restore it with ${Flag.salvage}.\n`,
     );
   }
   if (objects.some((object) => !/^(?:keys\/|snapshots\/\d)/.test(object))) {
@@ -123,7 +125,7 @@ export function damageAdvice(damages: readonly Damage[]): Hint {
 function userLines({ streams, snapshots }: Pick<Damage, "streams" | "snapshots">): string {
   if (streams.length === 0) return "";
   const last = snapshots.at(-1);
-  const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots, up to ${last}`;
+  const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots (latest: ${last})`;
   return `         used by ${shortNameList(streams)}\n         ${where}\n`;
 }
 

@@ -110,7 +110,7 @@ export async function makeConfiguration(
   if (!isEmpty && (await hasHadAgent(settingsOf(answers, file)))) {
     context.onEvent?.({
       what: "retention",
-      text: "this repository was previously used by an agent, but the new configuration file has default settings",
+      text: "the new configuration file uses default settings, which may differ from those of the agent that previously used this repository",
       warning:
         "The agent deletes expired backups when it starts. Before starting it, copy settings such as `retention`, `exclude` and `targets` from the previous configuration file.",
       error: undefined,

@@ -63,7 +63,7 @@ function refuseAmongSeveral(checks: readonly CheckResult[]): void {
     accounts.add(listed.account);
     if (listed.streams.length === 0) {
       const hint =
-        "Omit the account until it has a stream. The agent raises an alarm for an empty account, because the credentials may be wrong.";
+        "Omit the account until it has a stream. An empty account raises an alarm, because it can indicate wrong credentials.";
       throw new RelightError("NO_STREAMS", `${label}: account ${listed.account} has no streams`, { hint });
     }
   }
@@ -133,7 +133,10 @@ async function tryStore(
 ): Promise<Pick<TriedPlace, "text" | "isEmpty">> {
   await (hasRepository ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
   if (!dryRun) await probeStore(store);
-  const text = `${store.address} ${hasRepository ? "contains a repository" : "is empty"}${dryRun ? "" : " and is writable"}`;
+  const state = hasRepository
+    ? `contains a repository${dryRun ? "" : " and is writable"}`
+    : `is empty${dryRun ? "" : " and writable"}`;
+  const text = `${store.address} ${state}`;
   return { text, isEmpty: !hasRepository };
 }
 

@@ -75,7 +75,7 @@ async function runAgent(context: Context, { settings, service }: AgentTrial, wor
       ? " The AWS credentials in this shell are temporary and will expire."
       : "";
   const lack = `These variables are set in this shell but not in the service: ${missing.join(", ")}.${keys} Add the required variables as NAME=value (without "export") to ${service?.environment}`;
-  const anyLack = `The service runs in / and only has the environment variables from its systemd unit and ${service?.environment}`;
+  const anyLack = `The service runs with / as its working directory. It gets environment variables only from its systemd unit and ${service?.environment}`;
   return lines.map(({ error: given, ...line }) => {
     if (!given) return { ...line, error: undefined };
     const hint = missing.length > 0 ? lack : `${given.hint}${service ? `\n${anyLack}` : ""}`;

@@ -68,7 +68,9 @@ async function describeSite({ survey, lacksWayInto }: ListedSite): Promise<strin
     ...(listsAll ? [] : ["the resolver lists only active accounts"]),
     ...(closed.length === 0
       ? []
-      : [`no credentials for ${shortNameList(closed)} (required as soon as a stream is created there)`]),
+      : [
+          `no credentials for ${shortNameList(closed)} (no streams yet, but credentials will be required to back up new streams)`,
+        ]),
   ].join("; ");
 }
 
@@ -93,7 +95,8 @@ async function checkAccount(
     const silent = list.missing.find((stream) => isCovered({ account, stream }));
     if (silent !== undefined) throw silentStream(silent, list.offline[silent]);
     if (list.streams.length === 0 && !allowEmpty) throw await noStreams(api);
-    return `${connectedAsText(as)}, version ${api.serverVersion.text}`;
+    // The line is already labelled "server".
+    return `${connectedAsText(as).replace(/^server /, "")}, version ${api.serverVersion.text}`;
   });
   if (streams.length === 0) return [{ name: "server", listed, ...server }];
   const permissions = await attempt(context, async () => {

@@ -24,7 +24,7 @@ export function auditWarning(accounts: readonly string[]): CheckResult {
   const where = accounts.length > 0 ? ` in ${shortNameList(accounts)}` : "";
   return {
     name: "permissions",
-    text: `work queue purges will not be detected${where}`,
+    text: `cannot detect work queue purges${where}, because the user is not allowed to subscribe to audit events`,
     warning: `Allow the backup user to subscribe to "${auditSubject}".`,
   };
 }

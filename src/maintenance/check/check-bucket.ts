@@ -26,13 +26,12 @@ export function judgeBucket(bucket: BucketRules): readonly SetupCheck[] {
     warn(`${ruleText(archiving)} moves objects to an archive tier`, `${why} Exclude the repository from this rule.`);
   }
   if (keepsVersions && !ruleTo(bucket, "remove old versions", ["packs/"])) {
-    const text = hiddenBecause
-      ? "versioning is enabled"
-      : "versioning is enabled, and no lifecycle rule removes noncurrent versions";
-    warn(text, "Pruning frees space only if a lifecycle rule removes noncurrent versions.");
+    const text = hiddenBecause ? "versioning is enabled" : "versioning is enabled, so pruning will not free space";
+    warn(text, "To let pruning free space, make sure that a lifecycle rule removes noncurrent versions.");
   }
   if (billedDays) {
-    const why = "Continuous backup writes and deletes one object per second, and each is billed for that period.";
+    const why =
+      "Continuous backup writes and deletes one object per second, and each object is billed for the minimum storage duration.";
     warn(`${maker} usually bills deleted objects for ${billedDays} days`, why);
   }
   if (hiddenBecause && !expiry) checks.push(hiddenRules(hiddenBecause));

@@ -74,10 +74,10 @@ export async function* checkRepository(
     if (!deletes)
       warning =
         "Objects are locked, or the credentials lack delete permission. Prune cannot free space, and keys cannot be removed.";
-    const does = deletes ? "read, write and delete work" : "read and write work, delete was denied";
+    const does = deletes ? "read, write and delete succeeded" : "read and write succeeded, but delete was denied";
     if (overwrites)
-      return `${does}; conditional writes are not supported, so Relight checks that an object does not exist before writing it`;
-    return deletes ? `${does}; conditional writes are supported` : does;
+      return `${does}. Conditional writes are not supported, so Relight checks for an existing object before each write`;
+    return deletes ? `${does}. Conditional writes are supported` : does;
   });
   yield { name: "store", ...probed, warning };
   if (!probed.error) yield* await checkBucket(store);

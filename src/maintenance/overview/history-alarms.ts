@@ -100,7 +100,7 @@ function alarmsOfStream(
   };
   const alarms = new Set(backups.toReversed().flatMap(alarmAfter));
   if (alarms.size > 0) return [...alarms];
-  const text = `it ${isGone ? "disappeared" : "lost data"} after the backup at ${timeText(backups[0])}`;
+  const text = `the stream ${isGone ? "disappeared" : "lost data"} after the backup at ${timeText(backups[0])}`;
   return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
 }
 
@@ -143,7 +143,7 @@ function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): st
   const typed = [...(kind === "gone" ? [Flag.yes] : []), ...(isWholeSite ? [Flag.allAccounts] : [])];
   const what =
     kind === "gone"
-      ? "were lost at the same time, as happens when a server restarts with an empty disk"
+      ? "were lost at the same time. A server may have restarted with an empty disk"
       : "lost messages at the same time";
   const command = shellCommand`relight restore latest --lost ${id} --if-exists merge ${{ typed }}`;
   const release = shellCommand`relight release --lost ${id}`;
@@ -186,7 +186,7 @@ export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: Repo
     const about = { account, stream, text: streamAlarmText(key, text) };
     if (code === "differed") {
       const id = `differed ${key} ${at}`;
-      const hint = "The latest backup is correct. To list the affected older snapshots, run: relight snapshots";
+      const hint = "The latest backup matches the server. To list the affected older snapshots, run: relight snapshots";
       alarms.set(id, {
         ...about,
         id,

@@ -129,7 +129,7 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
       const tail =
         row.tailMs === undefined
           ? ""
-          : `. Restoring only the tail would take about ${spanText(row.tailMs, { roundUp: true })}`;
+          : `. Restoring only the newest messages would take about ${spanText(row.tailMs, { roundUp: true })}`;
       const command = shellCommand`relight restore latest ${keyOf(row)} --tail`;
       const tailFirst =
         tail && ` For a faster recovery, \`${command}\` restores only the messages that consumers still need.`;

@@ -34,7 +34,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       id,
       code: "unfinished",
       since,
-      text: `${key}: an undo or merge started at ${timeText(since)} and did not finish, so the stream may be blocked or missing`,
+      text: `${key} may be blocked or missing, because an undo or merge that started at ${timeText(since)} did not finish`,
       hint: `Resume the operation with \`${shellCommand`relight undo ${key}`}\`.`,
     };
   });

@@ -3,7 +3,7 @@ import type { LogTrimResult } from "../../repository/retention/trim-log.ts";
 import { shortNameList } from "../../text/text.ts";
 
 const explanations: Readonly<Record<LeftReason, string>> = {
-  limit: "The rewrite limit was reached, and the next run will continue",
+  limit: "This run reached its rewrite limit. The next run will continue removing them",
   locked: "The storage backend denied the deletion",
   "write-only key": "A write-only key cannot remove them",
   recent: "They will be removed after the next backup",

@@ -151,7 +151,7 @@ async function doubtOf(repository: Repository, { site, holders, isRefuted }: Mov
   if (named.length > 0)
     return `These servers belong to site ${nameList(named)}. That site will keep its snapshots but receive no new backups.`;
   if (isRefuted)
-    return `These servers had different streams when site ${site.name} was backed up, or the site has already moved off them.`;
+    return `These may be the wrong servers for site ${site.name}. They had different streams when the site was backed up, or the site has already moved off them.`;
   const [holder] = holders;
   if (holder === undefined || (await mayHaveMoved(repository, site, { site: holder, refuted: [] }))) return undefined;
   return `Site ${site.name} was still being backed up from its old servers while the new servers were running.`;

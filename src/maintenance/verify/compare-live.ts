@@ -13,6 +13,7 @@ import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { timeText } from "../../text/text.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
 
 /** A running stream, and what its last backup lacks. */
@@ -68,7 +69,7 @@ export async function compareLive(
     for (const entry of entries.values()) {
       if (entry.account !== account || entry.vanishedAt !== null) continue;
       if (present.has(entry.stream) || !isMeant(entry.stream)) continue;
-      const problems = [`the stream no longer exists (last backup: ${entry.takenAt})`];
+      const problems = [`the stream no longer exists (last backup: ${timeText(entry.takenAt)})`];
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
     }
     const meant = streams.filter(({ config }) => isMeant(config.name));
@@ -106,7 +107,7 @@ export async function compareLive(
       settle({ stream: keyOf(one), verdict: "unproven", problems: [error.message] });
     }
     for (const entry of unseen.vanished.filter(({ vanishedAt }) => vanishedAt === null)) {
-      const problems = [`the account no longer exists (last backup: ${entry.takenAt})`];
+      const problems = [`the account no longer exists (last backup: ${timeText(entry.takenAt)})`];
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
     }
   } else for (const session of source) await compareAccount({ session, account: await accountName(session.api) });

@@ -85,7 +85,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
 /** For a site whose backups a person's decision has ended. Pure. */
 export const retiredHeadline = ({ name, ended }: KnownSite): readonly string[] => [
   ended
-    ? `Site ${name} is retired, because another site has moved to its servers.`
+    ? `Site ${name} is no longer backed up, because its servers now belong to another site.`
     : `Site ${name} has not been backed up since its conflict with another site was resolved.`,
   "No further backups are expected. Existing snapshots are kept until the site is removed.",
 ];

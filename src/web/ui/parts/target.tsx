@@ -20,7 +20,7 @@ export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
       {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "none" : tableSpan(ms)}
       {isEstimate && <small class="soft"> estimated</small>}
       {atMostMs !== null && ms > 0 && <small class="limit"> limit {tableSpan(atMostMs)}</small>}
-      {tailMs !== undefined && <small class="tail"> tail only: about {tableSpan(tailMs)}</small>}
+      {tailMs !== undefined && <small class="tail"> newest messages only: about {tableSpan(tailMs)}</small>}
     </>
   );
 }
