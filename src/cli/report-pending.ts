@@ -6,7 +6,7 @@ import type {
   PendingRestores,
   PendingRestoresOptions,
 } from "../restore/journal/pending/pending-restores.ts";
-import { countText } from "../text/text.ts";
+import { countText, timeText } from "../text/text.ts";
 import { printMessage, terminalText, warnOnce } from "./output/print-text.ts";
 
 /**
@@ -35,9 +35,9 @@ function announce({ stream, before, command }: PendingRestore): void {
 function foundText({ restore, files, state, running }: FoundNote): string {
   const { stream, since, before, command, note } = restore;
   if (restore.merge)
-    return `relight: an undo or merge of "${stream}" started at ${since} and did not finish\n   hint: Resume the operation: ${command}\n`;
+    return `relight: an undo or merge of "${stream}" started at ${timeText(since)} and did not finish\n   hint: Resume the operation: ${command}\n`;
   const how = running ? "was interrupted, failed or is still running elsewhere" : "was interrupted or failed";
-  const what = `relight: stream "${stream}" is ${state === "missing" ? "missing" : "incomplete"}: a restore started at ${since} ${how}\n`;
+  const what = `relight: stream "${stream}" is ${state === "missing" ? "missing" : "incomplete"} because the restore that started at ${timeText(since)} ${how}\n`;
   const hint = before ? `Recover the original stream (${countText(before.messages, "message")})` : "Rerun the restore";
-  return `${what}   hint: ${hint}: ${command}\n         To keep the stream as it is, delete ${note ?? files.join(" ")}\n`;
+  return `${what}   hint: ${hint}: ${command}\n         To leave the stream unchanged and dismiss this message, delete ${note ?? files.join(" ")}\n`;
 }

@@ -96,11 +96,11 @@ async function warnOfMerges(
 }
 
 const mergedText = (at: string): string =>
-  `this backup predates the undo or merge of ${timeText(at)} and may not contain the messages that it kept or restored; use ${Flag.ifExists} merge to include them`;
+  `this backup may be missing messages, because it was taken before the undo or merge at ${timeText(at)}. To include them, pass ${Flag.ifExists} merge`;
 
 /** It names the time, because "latest" no longer leads to those messages after the next backup. */
 const savedText = ({ takenAt }: StreamEntry): string =>
-  `an unfinished undo or merge saved messages that may be missing from this backup; to add them, restore the stream with ${Flag.at} ${takenAt} ${Flag.ifExists} merge`;
+  `an unfinished undo or merge saved messages that may be missing from this backup. To add them, restore the stream with ${Flag.at} ${takenAt} ${Flag.ifExists} merge`;
 
 /** "latest" includes what a follower has stored since the last snapshot. */
 async function statesOfSnapshot(repository: Repository, moment: Moment): Promise<MomentStates> {
@@ -121,9 +121,12 @@ function withExpiryWarning(state: StreamState): StreamState {
   const { entry, next, warnings = [] } = state;
   const used =
     next && next.takenAt !== entry.takenAt
-      ? `backups of ${entry.takenAt} and ${next.takenAt}`
-      : `backup of ${entry.takenAt}`;
-  return { ...state, warnings: [`backups closer to the specified time have expired; using the ${used}`, ...warnings] };
+      ? `backups from ${timeText(entry.takenAt)} and ${timeText(next.takenAt)}`
+      : `backup from ${timeText(entry.takenAt)}`;
+  return {
+    ...state,
+    warnings: [`using the ${used}, because backups closer to the specified time have expired`, ...warnings],
+  };
 }
 
 /**

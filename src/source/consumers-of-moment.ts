@@ -1,4 +1,5 @@
 import type { ConsumerInfo } from "../jetstream/api-types.ts";
+import { timeText } from "../text/text.ts";
 import type { ConsumerOutcome } from "./backup-source.ts";
 import type { StreamState } from "./choose-state.ts";
 import type { StreamReader } from "./stream-reader.ts";
@@ -18,30 +19,32 @@ export function consumersOfMoment(
   if (seenUntil !== undefined) {
     return record.consumers
       .filter(({ delivered }) => delivered.stream_seq > 0)
-      .map((one) => said(one, "ahead", `uses its position from a later backup (${takenAt}) and may skip messages`));
+      .map((one) =>
+        said(one, "ahead", `uses its position from a later backup (${timeText(takenAt)}) and may skip messages`),
+      );
   }
   const later = new Map(between?.later.consumers.map((one) => [one.name, one]));
   const setBack = record.consumers.flatMap((one) => {
     const then = later.get(one.name);
     later.delete(one.name);
     if (then && positionOf(then) === positionOf(one)) return [];
-    const back = `uses its position from ${takenAt} (ack floor ${one.ack_floor.stream_seq})`;
-    return [said(one, "behind", `${back}; ${since(one, then, between !== undefined)}`)];
+    const back = `uses its position from ${timeText(takenAt)} (ack floor ${one.ack_floor.stream_seq})`;
+    return [said(one, "behind", `${back}. ${since(one, then, between !== undefined)}`)];
   });
   const created = [...later.values()]
     .filter((one) => one.config.durable_name && Date.parse(one.created) <= until.getTime())
-    .map((one) => said(one, "missing", `is missing because it was created after the backup of ${takenAt}`));
+    .map((one) => said(one, "missing", `is missing because it was created after the backup from ${timeText(takenAt)}`));
   return [...setBack, ...created];
 }
 
 function since(one: ConsumerInfo, then: ConsumerInfo | undefined, hasLater: boolean): string {
-  if (!hasLater) return "messages acknowledged after that time will be redelivered";
-  if (then === undefined) return "the consumer was deleted before the next backup";
+  if (!hasLater) return "Messages acknowledged after that time will be redelivered";
+  if (then === undefined) return "The consumer was deleted before the next backup";
   const floor = then.ack_floor.stream_seq;
   const moved =
     floor === one.ack_floor.stream_seq
-      ? "the position had changed by the next backup"
-      : `the ack floor in the next backup is ${floor}`;
+      ? "The position had changed by the next backup"
+      : `The ack floor in the next backup is ${floor}`;
   return `${moved}, so messages may be redelivered`;
 }
 

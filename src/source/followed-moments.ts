@@ -6,6 +6,7 @@ import { isInSpans, lastListed } from "../repository/log/log-spans.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { inParallel } from "../system/in-parallel.ts";
+import { timeText } from "../text/text.ts";
 import { basesAt } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
@@ -103,7 +104,9 @@ function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | 
   if (seen.from > at.getTime()) return undefined;
   const [from, to] = [seen.from, seen.to].map((ms) => new Date(ms).toISOString()) as [string, string];
   if (end)
-    return [`${end.reason} between ${from} and ${to}; assuming that the change happened after the specified time`];
+    return [
+      `${end.reason} between ${timeText(from)} and ${timeText(to)}. Assuming that the change happened after the specified time`,
+    ];
   return seen.to - seen.from > gapMs ? [gapWarning(from, to)] : undefined;
 }
 
@@ -126,4 +129,4 @@ function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly
 }
 
 const gapWarning = (from: string, to: string): string =>
-  `continuous backup has a gap from ${from} to ${to}; the specified point in time is reconstructed from the backups on either side`;
+  `continuous backup has a gap from ${timeText(from)} to ${timeText(to)}. Using the backups before and after the gap`;

@@ -1,7 +1,7 @@
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { Flag } from "../hints/flag.ts";
 import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
-import { countText } from "../text/text.ts";
+import { countText, timeText } from "../text/text.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import type { StreamReader } from "./stream-reader.ts";
 import type { StreamState } from "./stream-state.ts";
@@ -28,7 +28,7 @@ function requeuedWarnings({ requeued, unread }: StreamReader): readonly string[]
     .filter(([sequences]) => sequences.count > 0)
     .map(
       ([sequences, what]) =>
-        `${named(sequences, what)}: processing results from the last few seconds may not be backed up`,
+        `${named(sequences, what)}. Processing results from the last few seconds may not be backed up`,
     );
 }
 
@@ -36,30 +36,35 @@ function logWarnings({ warnings = [] }: StreamState, { record, requeued }: Strea
   const { followed, live, state, takenAt } = record;
   if (followed?.missed.count) {
     const missed = named(followed.missed, "may be missing");
-    return [...warnings, `up to ${missed} (removed before being backed up); older values may be included`];
+    return [
+      ...warnings,
+      `up to ${missed}. They were removed before they could be backed up. Older values may be included instead`,
+    ];
   }
   const counted = live.difference(requeued).countUpTo(state.last_seq);
   if (!followed || counted <= state.messages) return warnings;
   const extra = countText(counted - state.messages, "message");
   return [
     ...warnings,
-    `includes ${extra} deleted before ${takenAt}, because the server did not report the deleted sequence numbers`,
+    `the backup includes ${extra} deleted before ${timeText(takenAt)}, because the server did not report the deleted sequence numbers`,
   ];
 }
 
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
-  differences.map(({ text }) => `a later backup found that this backup does not match the server; ${text}`);
+  differences.map(({ text }) => `a later backup found that this backup does not match the server: ${text}`);
 
 function timeWarnings(state: StreamState, { between, record, requeued }: StreamReader): readonly string[] {
   const { entry, next, until, seenUntil } = state;
   if (until === undefined) return [];
   if (seenUntil !== undefined) {
-    return [`the ${firstBackup(record, until)} is from ${seenUntil}; messages deleted before then are missing`];
+    return [
+      `messages deleted before ${timeText(seenUntil)} are missing, because that is the time of the ${firstBackup(record, until)}`,
+    ];
   }
   if (between === undefined) {
-    const which = next ? "the stream history has a break after the backup of" : "the last backup is from";
+    const which = next ? "the stream's history was interrupted after the backup from" : "the last backup is from";
     return [
-      `${which} ${entry.takenAt}; messages published after that backup are missing, and messages deleted after it are included`,
+      `${which} ${timeText(entry.takenAt)}. Messages published after that time are missing, and messages deleted after that time are still included`,
     ];
   }
   const { missed } = between;
@@ -67,14 +72,14 @@ function timeWarnings(state: StreamState, { between, record, requeued }: StreamR
   const warnings: string[] = [];
   if (missed.count > 0) {
     warnings.push(
-      `up to ${named(missed, "may be missing")}: published after the backup of ${entry.takenAt} and deleted ` +
-        "before the next backup. Older messages or values that they replaced may be included",
+      `up to ${named(missed, "may be missing")}. Messages published after the backup from ${timeText(entry.takenAt)} and deleted ` +
+        "before the next backup were never saved. Older messages or values that they replaced may be included",
     );
   }
   if (removed.count > 0) {
     warnings.push(
-      `includes up to ${named(removed, "that may not have existed at the specified time")}: purged, deleted or replaced ` +
-        `between the backups of ${entry.takenAt} and ${next?.takenAt}`,
+      `the result includes up to ${named(removed, "that may not have existed at the specified time")}. The purge, deletion or overwrite happened ` +
+        `between the backups from ${timeText(entry.takenAt)} and ${timeText(next?.takenAt ?? between.later.takenAt)}`,
     );
   }
   return warnings;
@@ -93,7 +98,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined && state.start === undefined) {
-    const lost = `the stream lost messages before this backup. Use ${Flag.ifExists} merge to restore them too, or select the last backup before the loss with ${Flag.at} ${beforeLoss}`;
+    const lost = `the stream lost messages before this backup was taken. To restore them too, pass ${Flag.ifExists} merge. To use the last backup before the loss instead, pass ${Flag.at} ${beforeLoss}`;
     return [...momentWarnings(state, reader), lost];
   }
   const { record, between } = reader;
@@ -101,7 +106,9 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   return [
     ...momentWarnings(state, reader),
     ...(changed.length > 0
-      ? [`using settings from ${entry.takenAt} that had changed by the next backup: ${changed.join(", ")}`]
+      ? [
+          `using the stream configuration from ${timeText(entry.takenAt)}. These settings had changed by the next backup: ${changed.join(", ")}`,
+        ]
       : []),
     ...consumersOfMoment(state, reader).map(({ text }) => text),
   ];

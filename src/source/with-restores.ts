@@ -57,9 +57,9 @@ export async function withRestores(repository: Repository, states: States, searc
       : await broughtBy(repository, last, async (ms) => (await statesAt(ms)).get(key));
     if (seenUntil) return [key, { ...state, ...around, restoredFrom: brought }];
     const what = brought
-      ? "the backup used for that restore, including any messages it skipped and excluding later messages"
-      : "the state before the restore, not the state at the specified time";
-    const warning = `a restore replaced the stream at ${timeText(last.at)} (${countText(after.messages, "message")}) and the result was not backed up; using ${what}`;
+      ? "the same backup as that restore. Messages that the restore skipped are included, and later messages are missing"
+      : "the state before that restore instead of the state at the specified time";
+    const warning = `the stream was not backed up after a restore replaced it with ${countText(after.messages, "message")} at ${timeText(last.at)}. Using ${what}`;
     const found = brought ?? state;
     return [key, { ...found, ...around, hasGoneBack: true, warnings: [...(found.warnings ?? []), warning] }];
   });
@@ -106,6 +106,6 @@ function leftOutWarnings(
   if (next || after.messages >= entry.messages || config.max_age || config.allow_msg_ttl) return [];
   const kept = countText(after.messages, "message");
   return [
-    `the restore of ${timeText(at)} left the stream with ${kept}; this backup also includes any messages skipped by that restore`,
+    `the restore at ${timeText(at)} left the stream with ${kept}. This backup also includes any messages skipped by that restore`,
   ];
 }

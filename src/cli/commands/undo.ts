@@ -45,7 +45,7 @@ export function registerUndo(parent: Command): void {
   const command = addRepositoryOptions(
     addChoiceOptions(parent.command("undo"), flagsOfRestores, {
       liftMaxAge: "remove the stream's max_age, so that expired messages can be restored",
-      liftInactiveThreshold: "remove the inactive_threshold from durable consumers during a swap",
+      liftInactiveThreshold: "remove the inactive_threshold from durable consumers when the stream is rebuilt",
       safetyDir:
         "directory for the safety backup if the repository is not writable (default with --as-of: the current directory)",
     })
@@ -71,7 +71,7 @@ export function registerUndo(parent: Command): void {
         flagOption("consumer").conflicts(["key", "liftMaxAge", "config", "storage", "replicas", "cluster", "tag"]),
       )
       .addOption(flagOption("cancel").conflicts(["at", "key", "consumer", "append", "liftMaxAge"]))
-      .addOption(flagOption("streamConfig", "stream configuration (JSON) to apply during a swap"))
+      .addOption(flagOption("streamConfig", "stream configuration (JSON) to apply when the stream is rebuilt"))
       .addOption(toSiteOption())
       .addOption(yesOption())
       .addOption(dryRunOption("show the plan without making changes"))

@@ -85,29 +85,31 @@ function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: 
     printText(`To restore the older messages (the stream is unavailable during the merge):\n${commands.join("")}`);
 }
 
+/** The operator chose to restore only the newest messages, which is a warning and not data loss. */
+const isOnlyTails = ({ tails, backups }: UnreleasedLoss): boolean => tails?.length === backups.length;
+
 /** Reminds of losses that earlier backups have found. */
 export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
   const [first] = losses;
   if (first === undefined) return;
   for (const one of losses.slice(0, mostShown)) {
-    const times = one.backups.length > 1 ? ` (${one.backups.length} losses in total)` : "";
+    const events = isOnlyTails(one) ? "partial restores" : "losses";
+    const times = one.backups.length > 1 ? ` (${one.backups.length} ${events} in total)` : "";
     const what = one.isGone ? "disappeared" : "lost data";
     const tail = tailOf(one.tails, one.backups[0]);
     const text = tail ? `: ${tailText(tail)}` : ` ${what} after ${timeText(one.backups[0])}`;
-    printText(`LOSS    ${keyOf(one)}${text}${times}\n`);
+    printText(`${isOnlyTails(one) ? "WARN" : "LOSS"}    ${keyOf(one)}${text}${times}\n`);
   }
   if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
-  const { tails = [], others = [] } = Object.groupBy(losses, (one) =>
-    one.tails?.length === one.backups.length ? "tails" : "others",
-  );
+  const { tails = [], others = [] } = Object.groupBy(losses, (one) => (isOnlyTails(one) ? "tails" : "others"));
   printUndoCommands(others, connectionOf);
   printHistoryCommands(tails, connectionOf);
   const command = suggested`relight release ${keyOf(first)} --dry-run`;
-  printText(
-    suggest(
-      hintWith`Data loss is reported until you undo it or accept it with a release. To preview a release:\n  ${command}\n`,
-    ),
-  );
+  const reminder =
+    others.length > 0
+      ? "Relight reports data loss until you restore the data or accept the loss by releasing its backups."
+      : "This warning stays until you restore the older messages or release their backups.";
+  printText(suggest(hintWith`${reminder} To preview the release:\n  ${command}\n`));
 }
 
 /** Prints the newest restores. */
@@ -116,7 +118,7 @@ export function printRestores(restores: readonly RestoreRecord[]): void {
   if (earlier > 0)
     printText(`RESTORE ${countText(earlier, "earlier restore")} not shown (use ${Flag.json} for the full list)\n`);
   for (const one of restores.slice(-mostShown)) {
-    const safety = one.safety ? `; previous state saved in ${one.safety}` : "";
+    const safety = one.safety ? `. Safety backup: ${one.safety}` : "";
     printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);
   }
 }

@@ -171,9 +171,7 @@ function printListed(result: ListedAccidents): void {
 
 function printUnverifiedQueues(count: number): void {
   if (count === 0) return;
-  printText(
-    `Cannot rule out a purge in ${countText(count, "queue")}: purged messages can be indistinguishable from acknowledged messages.\n`,
-  );
+  printText(`Cannot tell whether messages in ${countText(count, "queue")} were purged or acknowledged.\n`);
   printText(`To check a queue for a purge, rerun this command with the queue name and ${Flag.dryRun}.\n`);
 }
 

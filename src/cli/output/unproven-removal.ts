@@ -26,6 +26,6 @@ export function printUnprovenRemoval(stream: string, { reason, backup, backlog, 
   const advice =
     (restoredAt ? "No action is needed unless the stream was purged again after that restore.\n" : "") +
     "To undo a purge, choose the last backup before it. Messages acknowledged after\n" +
-    "that backup will be redelivered. To use the backup before the largest drop, run:";
+    "that backup will be redelivered. To use the backup taken before the\nlargest drop in message count, run:";
   printText(suggest(hintWith`\n${advice}\n  ${suggested`relight undo ${stream} --at ${backup}`}\n`));
 }

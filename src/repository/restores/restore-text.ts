@@ -13,11 +13,14 @@ export function restoreText(record: RestoreRecord): string {
   const what = {
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,
-    merge: `${countText(returned, noun)} merged (${groupDigits(after.messages)} in total)`,
+    merge: `${countText(returned, noun)} merged`,
     append: `${countText(returned, noun)} appended`,
     keys: `${countText(returned, noun)} restored`,
   }[action];
-  return `${what}${source ? ` from ${source}` : ""}${isElsewhere ? " (on different servers than the backup source)" : ""}`;
+  // Stored records describe a stream's own backup as "its state".
+  const origin = source?.replace(/^its state as of /, "the backup as of ");
+  const total = action === "merge" ? ` (${groupDigits(after.messages)} in the stream afterwards)` : "";
+  return `${what}${origin ? ` from ${origin}` : ""}${total}${isElsewhere ? " (on different servers than the backup source)" : ""}`;
 }
 
 /** What a stream lacks since a restore of its tail. Pure. */
@@ -25,7 +28,7 @@ export function tailText({ missing, firstSequence, backups }: RestoredTail): str
   const amount =
     missing === null ? "older messages are" : `${countText(missing, "older message")} ${missing === 1 ? "is" : "are"}`;
   const backup = timeText(backups.at(-1) ?? "");
-  return `the stream was restored starting at sequence ${groupDigits(firstSequence)}; ${amount} only in the backup from ${backup}`;
+  return `the stream was restored starting at sequence ${groupDigits(firstSequence)}, so ${amount} only in the backup from ${backup}`;
 }
 
 /** One merge brings back the history of all tails of a stream, unless a chosen point in time has given up what came later. Pure. */

@@ -63,8 +63,7 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
       : []),
     ...others.slice(0, shownStreams).flatMap((one) => {
       const [what, toGet] = inBackupSentences(one);
-      const expiry = one.expiresAt ? `, or until max_age expires the messages on ${timeText(one.expiresAt)}` : "";
-      const text = `${nameOf(one)}: ${what}.${one.isOpen ? ` This data loss is reported until you restore or release it${expiry}.` : ""}`;
+      const text = `${nameOf(one)}: ${what}.${one.isOpen ? ` ${reminderText(one)}` : ""}`;
       const copy = one.copyCommand
         ? [{ text: "To read the messages now, restore them to a separate stream:", command: one.copyCommand }]
         : [];
@@ -74,11 +73,19 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
     ...(site
       ? [
           {
-            text: `The older messages exist only in the backups of site ${site}. No alarm is raised for them until site ${site} is moved to these servers.`,
+            text: `The older messages exist only in the backups of site ${site}. Relight will not warn about them until you move site ${site} to these servers.`,
           },
         ]
       : []),
   ];
+}
+
+/** A tail restore was the operator's choice, so its missing history is a warning and not data loss. */
+function reminderText({ reason, expiresAt }: PlainDataInBackup): string {
+  const expiry = expiresAt ? `, or until max_age expires the messages on ${timeText(expiresAt)}` : "";
+  return reason === "history"
+    ? `Relight will show a warning until you restore the older messages or release the backup${expiry}.`
+    : `Relight will report data loss until you restore the data or release the backup${expiry}.`;
 }
 
 /** What the server lacks, and the words before the command. */
@@ -91,48 +98,56 @@ function inBackupSentences({
   isOfWholeBucket,
 }: PlainDataInBackup): readonly [string, string] {
   const amount = count === null ? `${unit}s` : countText(count, unit);
-  const place = backup === null ? "the backup" : `the backup of ${timeText(backup)}`;
+  const place = backup === null ? "the backup" : `the backup from ${timeText(backup)}`;
+  const are = count === 1 ? "is" : "are";
+  const were = count === 1 ? "was" : "were";
   const toGet = `To restore the ${unit}${count === 1 ? "" : "s"}`;
   switch (reason) {
     case "missing":
     case "failed":
-      return [`${amount} in ${place}`, toGet];
+      return [`${amount} ${are} only in ${place}`, toGet];
     case "history":
       return [
-        `${amount} older than the restored tail, in ${place}`,
-        "To merge the older messages (causes downtime, so run off-peak)",
+        `${count === null ? `older ${unit}s` : countText(count, `older ${unit}`)} ${were} not restored and ${are} still in ${place}`,
+        "To restore the older messages (the stream is unavailable during the merge)",
       ];
     case "damaged":
       return [`${amount} in ${place} could not be read. Check for an intact copy of the repository`, toGet];
     case "later":
-      return [`${amount} newer than the selected point in time (accepted as data loss)`, toGet];
+      return [`${amount} written after the selected point in time ${were} not restored (accepted as data loss)`, toGet];
     case "limits":
-      return [`${amount} that would exceed the stream's limits`, `${toGet} to a separate stream`];
+      return [`${amount} did not fit within the stream's limits`, `${toGet} to a separate stream`];
     case "lowered":
-      return [`${amount} in ${place}, removed when a stream limit was lowered`, "If this was unintended, run"];
+      return [
+        `${amount} ${were} removed when a stream limit was lowered, and ${are} still in ${place}`,
+        "If this was unintended, run",
+      ];
     case "rewritten": {
       const shown = names.slice(0, 5).map(visibleText);
       const rest = (count ?? 0) - shown.length;
       const list = shown.length > 0 ? ` (${nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown)})` : "";
       const values = count === 1 ? "value" : "values";
       return [
-        `previous ${values} of ${amount}${list} in ${place}. The bucket keeps the current ${values}`,
+        `kept the current ${values} of ${amount}${list}. The previous ${values} ${are} in ${place}`,
         isOfWholeBucket
           ? `To revert all ${unit}s to that backup and delete newer ${unit}s`
           : `To restore the previous ${values}`,
       ];
     }
     case "replaced":
-      return [`${amount} from the replaced stream`, `${toGet} to a separate stream`];
+      return [`${amount} from the replaced stream ${are} in the safety backup`, `${toGet} to a separate stream`];
     case "unclear":
       return [
-        `${amount} in ${place}. Cannot determine whether the messages were acknowledged or purged`,
+        `${amount} in ${place} ${were} not restored. Cannot determine whether the messages were acknowledged or purged`,
         "If the queue was purged, run",
       ];
     case "unchecked":
       if (backup !== null)
-        return ["unknown. Other backups of this queue may contain other messages", "To list the backups, run"];
-      return ["unknown (the stream was not compared with its backups)", "To check"];
+        return [
+          "other backups of this queue were not checked and may contain more messages",
+          "To list the backups, run",
+        ];
+      return ["the stream was not compared with its backups, so messages may be missing", "To check"];
   }
 }
 
@@ -183,14 +198,16 @@ function amountOf({ messages, atLeast, atMost }: DataGap): string | undefined {
 }
 
 const unsavedText = ({ atLeast }: DataGap): string =>
-  `all messages${atLeast ? ` (at least ${groupDigits(atLeast)})` : ""}. No backup was found.`;
+  `no backup was found, so no messages can be restored${atLeast ? ` (at least ${groupDigits(atLeast)} lost)` : ""}.`;
 
 function gapText(gap: DataGap): string {
   const [from, until] = [gap.from === null ? "the backup" : timeText(gap.from), timeText(gap.until)];
   const window = from === until ? `around ${until}` : `between ${from} and ${until}`;
+  const span =
+    from === until || gap.from === null ? `${from === until ? "around" : "up to"} ${until}` : `${from} to ${until}`;
   const amount = amountOf(gap);
   const end = gap.endsAtRestore ? "restore" : "loss";
   return amount
-    ? `${amount} written ${window}.`
-    : `any messages written ${window} (after the backup, before the ${end}). The number is unknown and may be zero.`;
+    ? `lost ${amount} written ${window}.`
+    : `messages written between the backup and the ${end}, if any, cannot be restored (${span}).`;
 }

@@ -96,7 +96,7 @@ async function backUpAfterAppend({ session, context, log, options }: RestoreJob,
   return await backUpRestored(repository, session, [info], { tool, signal: context.signal }).then(
     () => [],
     (error: unknown) => [
-      `run a backup before the next undo to avoid duplicate messages; the automatic backup failed: ${asRelightError(error).message}`,
+      `the automatic backup failed. Run a backup before the next undo to avoid duplicate messages. Cause: ${asRelightError(error).message}`,
     ],
   );
 }

@@ -45,8 +45,8 @@ export async function cancelUndo(
   const { stage } = holderOf(info);
   // Without a note, nothing shows that a blocked stream is the one from before the swap.
   if (unfinished?.saved.length || stage === "restored" || (stage && !unfinished) || (unfinished && !info)) {
-    throw new RelightError("RESTORE_REFUSED", `the swap of "${stream}" can no longer be cancelled`, {
-      hint: hintWith`To finish the swap, rerun the interrupted command or run: ${suggested`relight undo ${stream}`}`,
+    throw new RelightError("RESTORE_REFUSED", `the rebuild of "${stream}" can no longer be cancelled`, {
+      hint: hintWith`To finish the rebuild, rerun the interrupted command or run: ${suggested`relight undo ${stream}`}`,
     });
   }
   if (!dryRun) await log.announce([stream]);

@@ -19,11 +19,11 @@ const appendOffer = `Alternatively, pass ${Flag.append} to publish the lost mess
 
 /** An acknowledgement names a sequence, so a late one meets the old message that has that sequence now. Pure. */
 function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] {
-  const stop = "stop consumer applications first: messages will be renumbered, so a late acknowledgement";
+  const stop = "stop consumer applications first. Messages will be renumbered, so a late acknowledgement";
   const deletesOnAck = config.retention === "workqueue" || config.retention === "interest";
   if (deletesOnAck) return [`${stop} would delete an unprocessed message`];
   const isInFlight = reported.some(({ num_ack_pending }) => num_ack_pending > 0);
-  return isInFlight ? [`${stop} would apply to a restored message`] : [];
+  return isInFlight ? [`${stop} would acknowledge the wrong message`] : [];
 }
 
 interface Choice {
@@ -41,7 +41,7 @@ function obstacleTo({ live, unfinished, moved }: PlannedMerge): Refusal | undefi
   if (!moved) return live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
   return {
     code: "append",
-    text: `an append cannot rewind ${consumerNames(moved.moves)}, which would then skip messages`,
+    text: `${consumerNames(moved.moves)} would skip messages, because an append cannot rewind consumers`,
     hint: `Omit ${Flag.append}.`,
   };
 }

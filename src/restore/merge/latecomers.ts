@@ -31,7 +31,7 @@ export function withLatecomers(sent: History, find: () => Promise<MergedLatecome
       if (!sequences.upTo(sent.lastSequence).equals(sent.sequences) || consumers.some(({ name }) => !names.has(name))) {
         throw new RelightError(
           "STREAM_EXISTS",
-          `stream "${source.stream}" was recreated by another client during the swap`,
+          `stream "${source.stream}" was recreated by another client during the restore`,
         );
       }
       const only = sequences.above(sent.lastSequence);

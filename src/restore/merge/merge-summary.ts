@@ -182,7 +182,7 @@ export function mergeWarnings({
   readonly version: ServerVersion;
 }): string[] {
   const warnings: string[] = [];
-  if (unfinished) warnings.push(`resuming an unfinished run that started at ${timeText(unfinished.since)}`);
+  if (unfinished) warnings.push(`resuming an unfinished undo or merge that started at ${timeText(unfinished.since)}`);
   if (!live) return warnings;
   if (alignment.overlapsInTime) {
     warnings.push("timestamps in the stream and the backup overlap, so lookups by time may miss messages");
@@ -213,6 +213,6 @@ export function mergeWarnings({
   }
   if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));
   if (config.no_ack === true)
-    warnings.push("the stream has no_ack set, so messages published during the swap are lost");
+    warnings.push("the stream has no_ack set, so messages published while it is being rebuilt will be lost");
   return warnings;
 }

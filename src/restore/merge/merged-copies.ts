@@ -61,7 +61,7 @@ export class MergedCopies {
     }
     if (aggregates.length > 0) {
       warnings.push(
-        `a combined merge of ${nameList([origin, ...aggregates])} (${Flag.ifExists} merge) avoids duplicates only in streams that were also recreated or rolled back after their backup`,
+        `${nameList(aggregates)} may receive duplicates. Restoring ${nameList([origin, ...aggregates])} in one run with ${Flag.ifExists} merge prevents this only for streams that were also recreated or rolled back after their backup`,
       );
     }
     // On 2.15, a source gets a start sequence that skips whatever it has copied by then.
@@ -72,7 +72,7 @@ export class MergedCopies {
     const isStillCopying = live !== undefined && this.#whenGone === undefined;
     if (renumbering && isStillCopying && exposed.length > 0) {
       warnings.push(
-        `duplicates are possible in ${nameList(names(exposed))} if newer messages of "${origin}" are replicated before the swap`,
+        `duplicates are possible in ${nameList(names(exposed))} if newer messages of "${origin}" are replicated before that stream is rebuilt`,
       );
     }
     return warnings;

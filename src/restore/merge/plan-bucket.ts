@@ -211,7 +211,7 @@ async function conditionWarnings({ api }: Session, { info: { config }, writes }:
   return [
     ...(isUnguarded
       ? [
-          "stop any clients that may create keys during the restore: missing keys are written without a revision check to avoid stalling the bucket's mirror",
+          "stop any clients that may create keys during the restore. Missing keys are written without a revision check, because the check would stall the bucket's mirror",
         ]
       : []),
     ...(config.republish

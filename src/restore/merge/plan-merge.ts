@@ -170,7 +170,7 @@ function countTaken(taken: MergeSteps["taken"], returning: SequenceRanges): Merg
 }
 
 const followsText = ({ mirror }: StreamConfig): string =>
-  `${mirror ? "newer messages are renumbered" : "source sequence numbers are updated"} to match the origin stream; this stream is unavailable while the origin is swapped`;
+  `${mirror ? "newer messages are renumbered" : "source sequence numbers are updated"} to match the origin stream. This stream is unavailable while the origin is rebuilt`;
 
 /**
  * A running watcher goes on after the last revision that it saw, so it would skip as many writes as were lost. A gap makes

@@ -49,6 +49,6 @@ export function unreadRefusals(
   const isUnread = info.config.retention === "workqueue" && sources.length > 0 && !reported.some(isReader);
   if (!isUnread || returning.count === 0) return [];
   const names = shortNameList(sources.map((one) => `"${copyName(one)}"`));
-  const text = `the work queue is only consumed by ${names}, which would skip the restored messages after a swap`;
+  const text = `the work queue is only consumed by ${names}, which would skip the restored messages after the stream is rebuilt`;
   return [{ code: "config", text, hint: "No action is needed if the messages were sourced before the data loss." }];
 }

@@ -55,4 +55,4 @@ export function swapSummary(
 }
 
 const latecomerNote = (messages: number): string =>
-  `another client recreated the stream during the swap${messages > 0 ? `; appended ${countText(messages, "message")} from the recreated stream` : ""}`;
+  `another client recreated the stream during the restore${messages > 0 ? `; appended ${countText(messages, "message")} from the recreated stream` : ""}`;

@@ -58,11 +58,11 @@ export function judgeWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readon
 function stuckFault({ name, cutOff, isActive }: SeenWorkers): Fault {
   return isActive
     ? {
-        text: `the swap interrupted ${countText(cutOff, "pull request")} on consumer "${name}", and some clients may not have resumed`,
+        text: `rebuilding the stream interrupted ${countText(cutOff, "pull request")} on consumer "${name}", and some clients may not have resumed`,
         hint: "Restart all clients of the consumer. The server does not report which clients resumed.",
       }
     : {
         text: `no client resumed reading from consumer "${name}" within a minute`,
-        hint: "Restart the consumer's clients. Some clients exit or hang when a swap interrupts their pull requests.",
+        hint: "Restart the consumer's clients. Some clients exit or hang when their pull requests are interrupted.",
       };
 }

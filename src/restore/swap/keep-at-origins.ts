@@ -51,10 +51,10 @@ export async function keepAtOrigins(api: JetStreamApi, copy: StreamConfig): Prom
   for (const { config: origin } of await interestOrigins(api, copy)) {
     await createKeeper(api, origin, { name: keeperOf(copy.name), description, lastsNs: keptNs }).catch(
       (error: unknown) => {
-        const text = `interest stream "${origin.name}" would discard messages while "${copy.name}" is being swapped`;
+        const text = `interest stream "${origin.name}" would discard messages while "${copy.name}" is being rebuilt`;
         throw new RelightError(
           "RESTORE_REFUSED",
-          `${text}; failed to create a consumer to retain them: ${asRelightError(error).message}`,
+          `${text}. Failed to create a consumer to retain them: ${asRelightError(error).message}`,
           {
             context: { stream: copy.name },
             hint: "Allow this user to create one more consumer on the origin stream.",
@@ -128,6 +128,6 @@ const freshNs = 2_000_000_000;
 export const foreignOriginWarnings = (copy: StreamConfig): string[] =>
   originsOf(copy).flatMap(({ name, external }) =>
     external
-      ? `if "${name}" is an interest stream${copy.mirror ? " or a work queue" : ""}, it discards messages published during the swap unless it has another consumer`
+      ? `if "${name}" is an interest stream${copy.mirror ? " or a work queue" : ""}, it discards messages published during the rebuild unless it has another consumer`
       : [],
   );

@@ -45,14 +45,14 @@ export async function pauseMirrorOfQueue(context: Context, api: JetStreamApi, co
       const { state } = await api.streamInfo(copy.name);
       return sent.paused === true && (sent.num_ack_pending === 0 || state.last_seq >= sent.delivered.stream_seq);
     };
-    return (await until(context, timings.assignment, hasAll)) ? undefined : "timed out waiting for the mirror to pause";
+    return (await until(context, timings.assignment, hasAll)) ? undefined : "the mirror did not pause in time";
   };
   const why = await pause().catch((error: unknown) => {
     if (context.signal?.aborted) throw error;
     return asRelightError(error).message;
   });
   if (why === undefined || now - Date.parse(origin.state.last_ts) > idleMs) return;
-  const text = `messages that "${copy.name}" mirrors from work queue "${name}" during the swap would be lost: ${why}`;
+  const text = `messages that "${copy.name}" mirrors from work queue "${name}" would be lost while the mirror is rebuilt. Cause: ${why}`;
   throw new RelightError("RESTORE_REFUSED", text, {
     context: { stream: copy.name },
     hint: `Stop publishing to "${name}", wait a minute, then retry.`,

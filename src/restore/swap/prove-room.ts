@@ -63,7 +63,7 @@ export async function proveRoom(
           hint: makeRoom,
         });
       }
-      const text = `cannot check free storage (${asRelightError(error).message}); ${needs}`;
+      const text = `${needs}, but free storage could not be checked. Cause: ${asRelightError(error).message}`;
       if (!isSmall) context.onEvent?.({ kind: "notice", stream, text });
     });
     if (isEnough !== false) return;

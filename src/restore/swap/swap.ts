@@ -119,9 +119,10 @@ export class Swap {
     if (isRelightError(error) && error.context.isCollision) return error;
     if (!gaveUp) return withOutcome(error, `"${name}" was restored but still rejects publishes`, options);
     const why = asRelightError(error).message;
+    const cause = why === asRelightError(gaveUp.error).message ? "" : `. Rollback error: ${why}`;
     const outcome = hasDeleted(facts)
-      ? `rollback FAILED (${why}), but the original messages are in the safety backup`
-      : `"${name}" may still reject publishes (${why}), but no messages were lost`;
+      ? `rollback FAILED, but the original messages are in the safety backup${cause}`
+      : `no messages were lost, but "${name}" may still reject publishes${cause}`;
     const firstStep = isRelightError(error, "STREAM_EXISTS")
       ? "Pause the client that keeps recreating the stream. "
       : "";

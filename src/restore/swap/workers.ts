@@ -216,7 +216,7 @@ export class Workers {
         await quickOnes;
         if (awaited().length === 0 || leftMs() <= 0) return undefined;
         const what = `waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${consumerNames(awaited())} to resume`;
-        return `the stream is online; ${what} (safe to interrupt)`;
+        return `the stream is back online. Relight is ${what} (safe to interrupt)`;
       },
       stop: () => {
         isStopped = true;
@@ -272,7 +272,7 @@ export class Workers {
     await retry(uncancelled(this.#context), timings.election, setting, gotNoAnswer).catch((error: unknown) => {
       if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
       this.#faults.push({
-        text: `failed to restore the original configuration of consumer "${one.name}" after the swap: ${error.message}`,
+        text: `failed to restore the original configuration of consumer "${one.name}" after the stream was rebuilt: ${error.message}`,
         hint: "Reapply the original settings, which are listed in the consumer's description.",
       });
     });
@@ -298,7 +298,7 @@ export class Workers {
 
 /** A killed run has held it, and somebody has overwritten its description since. */
 const stillHeld = ({ stream_name: stream, name }: ConsumerInfo): Fault => ({
-  text: `consumer "${name}" rejects all pull requests because an interrupted swap left max_expires set to 1 ms`,
+  text: `consumer "${name}" rejects all pull requests because an interrupted restore left max_expires set to 1 ms`,
   hint: `Restore the consumer's original max_expires and inactive_threshold: ${shellCommand`nats consumer edit ${stream} ${name} --interactive`}`,
 });
 

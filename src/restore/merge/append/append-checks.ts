@@ -21,7 +21,7 @@ const refusal = (text: string, hint = `Pass ${Flag.noAppend} to rebuild the stre
 /** Why no message can be appended to this stream. Pure. */
 export function streamRefusal({ config }: StreamInfo, isBeingSwapped: boolean): Refusal | undefined {
   if (isBeingSwapped || holderOf({ config }).stage)
-    return refusal("a swap of the stream has already started", `Omit ${Flag.append} to finish the swap.`);
+    return refusal("a rebuild of the stream has already started", `Omit ${Flag.append} to finish the rebuild.`);
   if (config.mirror) return refusal("a mirror only accepts messages from its origin stream");
   if (config.sealed) return refusal("the stream is sealed");
   if (!config.subjects?.length) return refusal("the stream has no subjects");
@@ -89,18 +89,24 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
   const { dest } = republishOf(config);
   const names = shortNameList(copies.map((name) => `"${name}"`));
   return [
-    ...(dest ? [`appended messages are republished to ${dest} again`] : []),
+    ...(dest
+      ? [
+          `subscribers of "${dest}" will receive the appended messages again, because the stream republishes to that subject`,
+        ]
+      : []),
     ...(copies.length > 0
-      ? [`downstream streams receive appended messages as new messages, even if they have the originals: ${names}`]
+      ? [`the appended messages will also be copied to ${names}, even if the originals are already there`]
       : []),
     ...(dest || copies.length > 0
-      ? ["downstream streams need capacity for the appended messages, or their limits will remove older messages"]
+      ? [
+          "make sure that downstream streams have space for the appended messages. Otherwise, their limits will remove older messages",
+        ]
       : []),
     ...(overwritesMessages(config) ? ["clients that read the last message on a subject may get an old value"] : []),
     ...(hasRollups
       ? ["Nats-Rollup headers are removed from appended messages so that newer messages are not deleted"]
       : []),
-    ...(config.max_age ? ["max_age restarts for appended messages"] : []),
+    ...(config.max_age ? ["max_age will count from the time of the append, not from the original timestamps"] : []),
   ];
 }
 

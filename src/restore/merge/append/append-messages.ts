@@ -97,7 +97,7 @@ const hasOwnHint = (error: unknown): boolean =>
 const noRoomLeft = (stream: string, count: number): RelightError =>
   new RelightError(
     "NO_ROOM_LEFT",
-    `stream "${stream}" filled up after the plan was created, so ${countText(count, "lost message")} could not be restored; new messages will be rejected or will evict existing messages`,
+    `stream "${stream}" filled up after the plan was created, so ${countText(count, "lost message")} could not be restored. New messages will be rejected or will evict existing messages`,
     { context: { stream } },
   );
 

@@ -129,7 +129,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     return { name, from, gets, twice: appendedRepeats + liveRepeats, ...(liveRepeats > 0 && { liveRepeats }) };
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
-  const notBack = `an append does not restore ${consumerNames(staysGone)} (deleted with the original stream); a swap is required`;
+  const notBack = `an append does not restore ${consumerNames(staysGone)} (deleted with the original stream). Only rebuilding the stream restores consumers`;
   const { state } = live.info;
   const { reach } = receivers;
   const after = {
@@ -203,7 +203,12 @@ function roomRefusals(
   for (const other of growth.filter((one) => one.bytes > 0)) {
     const full = refusalsOf(other.config, other.bytes, filled).find(({ code }) => code === "account-storage");
     if (full)
-      return [{ ...full, text: `downstream stream "${other.config.name}" also receives the messages: ${full.text}` }];
+      return [
+        {
+          ...full,
+          text: `downstream stream "${other.config.name}" has no space for its copy of the messages (${full.text})`,
+        },
+      ];
     filled = withStream(filled, other.config, other.bytes, undefined);
   }
   return [];

@@ -76,17 +76,17 @@ export class DeletedByAccident {
       const endMs = continued.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
       const names = describe(continued.map(({ name }) => name));
       warnings.push(
-        `the plan includes ${names} deleted after the loss was detected, until ${timeText(new Date(endMs).toISOString())}`,
+        `deletions continued until ${timeText(new Date(endMs).toISOString())}, after the data loss was detected. The plan also restores ${names} from that period`,
       );
     }
     if (hasMarkers && undated.length > 0) {
       const names = describe(undated.map(({ key }) => key));
-      warnings.push(`the plan includes ${names} with no delete marker; the time of deletion is unknown`);
+      warnings.push(`the plan also restores ${names} deleted at an unknown time (no delete marker was found)`);
     }
     if (skipped.length > 0) {
       warnings.push(
-        `the mass deletion may also have removed ${describe(skipped.map(({ key }) => key))}, so the data loss will remain unresolved; ` +
-          `run undo with ${Flag.key} '${allKeysPattern(kind)}' to restore the ${entryWord(kind)}s, or run release to accept the loss`,
+        `skipping ${describe(skipped.map(({ key }) => key))} that may have been deleted on purpose, so the data loss will remain unresolved. ` +
+          `To restore the skipped ${entryWord(kind)}s, run relight undo with ${Flag.key} '${allKeysPattern(kind)}'. To accept the loss, use relight release`,
       );
     }
     return warnings;

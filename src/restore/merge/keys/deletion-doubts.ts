@@ -45,7 +45,7 @@ export function deletionDoubts(
     warnings.push(
       `${countText(stale.length, word)} may be restored to an outdated value, because ${countText(unseen.count, "write")} before the deletion ${unseen.count === 1 ? "was" : "were"} not backed up. ` +
         `For a consistent point in time, ${advice(backedUp + 1)}`,
-      `${word}s created between the last backup and the deletion may stay deleted; if continuous backup was running, pass ${Flag.at} with a time just before the deletion`,
+      `${word}s created between the last backup and the deletion may stay deleted. If continuous backup was running, pass ${Flag.at} with a time just before the deletion`,
     );
   }
   if (lastWords.length > 0) {

@@ -37,7 +37,7 @@ export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
   if (unmatched) return [unmatched];
   if (writes.length === 0) return [];
   if (mirror) {
-    const hint = `Run undo on the origin stream "${mirror.name}". The mirror will replicate the result.`;
+    const hint = `Run relight undo on the origin stream "${mirror.name}". The mirror will replicate the result.`;
     return refuse("mirror", `cannot write to "${name}" because it is a mirror of "${mirror.name}"`, hint);
   }
   if (sealed) return refuse("sealed", `cannot write to "${name}" because it is sealed`, underAnotherName);
@@ -74,7 +74,9 @@ export function keysWarnings(checked: CheckedWrites): readonly string[] {
   const sources = shortNameList((config.sources ?? []).map(({ name }) => name));
   return [
     limit && `the restore may exceed ${limit}; the server will reject writes over the limit`,
-    values.length > 0 && config.max_age && `max_age restarts for each restored ${entryWord(kind)}`,
+    values.length > 0 &&
+      config.max_age &&
+      `max_age will count from the time of the restore for each restored ${entryWord(kind)}`,
     !config.allow_msg_ttl &&
       values.some(({ ttl }) => ttl !== undefined) &&
       "some keys will be restored without their TTL because the bucket no longer allows per-key TTLs",

@@ -37,7 +37,7 @@ export function momentGap(
     return {
       since: before?.origin.takenAt,
       isBeforeBackups: false,
-      warning: `the bucket was ${isRestoredSince ? "restored later" : "recreated"}; writes made ${since} may be missing`,
+      warning: `writes made ${since} may be missing, because the bucket was later ${isRestoredSince ? "restored" : "recreated"}`,
     };
   }
   const first = (before ? wholeThrough(before) : 0) + 1;
@@ -49,8 +49,8 @@ export function momentGap(
     since: before?.origin.takenAt,
     isBeforeBackups: !since,
     warning:
-      `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} missing from both the backups and the bucket history; ` +
-      "affected keys may be reverted to an older value than they had at the specified time",
+      `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} missing from both the backups and the bucket history. ` +
+      "Affected keys may get an older value than they had at the specified time",
   };
 }
 

@@ -169,7 +169,9 @@ function purgeDoubts(writes: readonly KeyWrite[], { backups, live }: KeysSituati
 
 /** Any write that nobody knows may have given a key its value, so none is deleted. */
 const doubtOf = ({ isBeforeBackups }: MomentGap): string =>
-  isBeforeBackups ? "no backup is old enough to contain the value" : "may have had a value that was not backed up";
+  isBeforeBackups
+    ? "no backup is old enough to contain the value"
+    : "its value at the specified time may not have been backed up";
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */
 function oldEntries(places: readonly BucketContents[], deleted: DeletedByAccident): Map<string, OldEntry> {

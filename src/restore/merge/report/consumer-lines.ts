@@ -23,7 +23,7 @@ const reasons: Readonly<Record<GoBackReason, string>> = {
 export const reasonLines = (because: string | undefined): string[] =>
   Object.entries(reasons).flatMap(([reason, text]) => (reason === because ? `Reason: ${text}.` : []));
 
-const orderOffer = `Use ${Flag.keepOrder} to deliver in order (redelivers acknowledged messages).`;
+const orderOffer = `To deliver messages in their original order, pass ${Flag.keepOrder}. Acknowledged messages will then be redelivered.`;
 
 const repeatsOf = ({ goesBack }: MergedConsumer): number => goesBack?.repeats ?? 0;
 /** The repeats that nobody can know of: a backup does not show what was acknowledged after it. */
@@ -65,7 +65,7 @@ function planLines(consumer: MergedConsumer, isDone: boolean): string[] {
     details.push("Acknowledged messages may be redelivered because the consumer was rolled back or recreated.");
   if (goesBack && mayBeReordered(consumer))
     details.push(
-      "If the consumer catches up before the swap, restored messages will arrive after newer messages instead.",
+      "If the consumer catches up before the stream is rebuilt, restored messages will arrive after newer messages instead.",
     );
   if (!goesBack && redelivered) details.push("Restored messages will arrive after newer messages.");
   return [...lines, ...details.map((detail) => `  ${detail}`)];
@@ -80,7 +80,7 @@ export const consumerLines = (consumers: readonly MergedConsumer[], isDone = fal
 /** A plan counts duplicates from the current positions, and workers keep moving those until the swap. Pure. */
 export const runningWorkersLines = (consumers: readonly MergedConsumer[]): string[] =>
   consumers.some(({ from }) => from !== "backup")
-    ? ["More duplicates are possible if consumers stay active until the swap."]
+    ? ["More duplicates are possible if consumers keep running until the stream is rebuilt."]
     : [];
 
 /** Which consumers a swap has set back, and which get redeliveries. Pure. */

@@ -26,30 +26,30 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
   } = Object.groupBy(merges, ({ found, way }) => (found === "missing" ? found : way));
   const sum = (count: (merge: MergePlan) => number): number => merges.reduce((all, one) => all + count(one), 0);
   const longestMs = 1_000 * swap.reduce((most, { refusedSeconds }) => Math.max(most, refusedSeconds), 0);
-  const line = (what: string, some: readonly { readonly stream: string }[], more = ""): readonly string[] =>
-    some.length === 0 ? [] : [`${what}: ${countText(some.length, "stream")} (${namesOf(some)}).${more}`];
+  const line = (outcome: string, some: readonly { readonly stream: string }[], more = ""): readonly string[] =>
+    some.length === 0 ? [] : [`${countText(some.length, "stream")} (${namesOf(some)}) ${outcome}.${more}`];
   return [
-    `To restore: ${countText(
+    `${countText(
       sum(({ returning }) => returning.messages),
       "message",
-    )}. Newer messages will be kept.`,
-    ...line("To recreate", missing),
+    )} will be restored. Newer messages will be kept.`,
+    ...line("will be recreated", missing),
     ...line(
-      "To delete and rebuild",
+      "will be deleted and rebuilt",
       swap,
-      ` Each stream will be unavailable for up to about ${spanText(longestMs)}. Messages published without waiting for an acknowledgement will be lost during that time.`,
+      ` Each stream will be unavailable for about ${spanText(longestMs)} or less. Messages published without waiting for an acknowledgement will be lost during that time.`,
     ),
     ...line(
-      "To renumber (newer messages only)",
+      "will have newer messages renumbered",
       swap.filter(({ renumbered }) => renumbered),
     ),
-    ...line("To append (every consumer will receive the restored messages)", append),
+    ...line("will have the lost messages appended", append, " Every consumer will receive the restored messages."),
     ...line(
-      "To restore keys or objects",
+      "will have keys or objects restored",
       working.filter(({ keys }) => keys),
     ),
     ...line(
-      "Unchanged",
+      "will not be changed",
       plans.filter(({ action }) => action === "skip"),
     ),
     ...manyConsumersLines(merges.flatMap(({ consumers }) => consumers)),

@@ -38,7 +38,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...leftOutLines(merge),
     ...withoutRoom(merge).map(
       ({ limit }) =>
-        `The data loss will be marked as resolved without the skipped messages. To restore them, raise ${limit} first.`,
+        `The skipped messages will not be restored, but the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
     ),
     ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(withMergeDuplicates(move, merge))]),
     ...consumerLines(unmoved(merge)),
@@ -136,8 +136,8 @@ function generalWarnings(
   const { messages } = deletedSingly;
   const deleted = `${countText(messages, "message")} (${sequencesText(deletedSingly)}) ${messages === 1 ? "was" : "were"}`;
   const restart = isBucketName(stream)
-    ? "restart the bucket's watchers after the swap; nats.go watchers exit if the bucket is missing for a few seconds"
-    : "restart ordered consumers and watchers after the swap; any that were ahead of the backup will skip new messages";
+    ? "restart the bucket's watchers after the restore, because nats.go watchers exit if the bucket is missing for a few seconds"
+    : "restart ordered consumers and watchers after the restore. Otherwise, any that had read past the end of the backup will skip new messages";
   return [
     ...(messages > 0 ? [`${deleted} deleted individually or by subject, possibly on purpose`] : []),
     ...(way === "swap" && found !== "continued" ? [restart] : []),
@@ -205,7 +205,7 @@ function stayingLines(
   const keptLine = isDone ? `Kept ${kept}.` : `${kept} will be kept.`;
   if (!renumbered) return [keptLine];
   const moved = countText(renumbered.messages, "message");
-  const target = `${sequencesText(renumbered)} (+${groupDigits(renumbered.by)})`;
+  const target = `${sequencesText(renumbered)} (shifted up by ${groupDigits(renumbered.by)})`;
   return [keptLine, isDone ? `Renumbered ${moved} to ${target}.` : `${moved} will be renumbered to ${target}.`];
 }
 
@@ -213,7 +213,7 @@ const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: 
   appended: (span) =>
     `Already restored by an earlier append: ${countText(span.messages, "message")} (original ${sequencesText(span)}).`,
   gone: (span) =>
-    `skipping ${countText(span.messages, "message")} (original ${sequencesText(span)}) previously restored but no longer in the stream. To restore the messages again if they were not processed, run undo with ${Flag.at}`,
+    `skipping ${countText(span.messages, "message")} (original ${sequencesText(span)}) that an earlier restore added and that the stream no longer contains. If they were not processed, restore them again by running relight undo with ${Flag.at}`,
   fired: (span) =>
     `skipping ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have already fired`,
 };
