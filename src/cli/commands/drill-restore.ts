@@ -46,9 +46,10 @@ export function registerDrillRestore(parent: Command): void {
       .summary("test a restore on a temporary server and verify the result")
       .description(
         "Restore a snapshot to a temporary nats-server on localhost, kill and restart the server, and compare " +
-          "every message and consumer with the backup. The report is saved in the repository (see `relight drill " +
-          "list`). The drill changes nothing else and never connects to your servers.\n\nIf a stream exceeds the " +
-          "available disk space, only its newest messages are restored. The older messages are verified by reading " +
+          "every message and consumer with the backup. The report is saved in the repository " +
+          "(see `relight drill list`). The drill changes nothing else and never connects to your servers.\n\n" +
+          "If a stream exceeds the available disk space, only its newest messages are restored. " +
+          "The older messages are verified by reading " +
           "them from the repository.\n\nWith --all-accounts, the drill restores the whole site, including accounts. " +
           "Pass your disaster recovery keys to confirm that they are sufficient.",
       ),

@@ -30,8 +30,8 @@ export function registerServerRaft(parent: Command): void {
       "Permanently remove a server by name or peer ID, so that the cluster can replace its replicas. The removal " +
         "is rejected if the server is still responding, a stream has no quorum, the server has the last replica of a " +
         "stream with no backup, or no other server can take a replica. Relight then waits for all affected Raft " +
-        "groups to recover.\n\nTo also restore the streams that were lost with the server, use `relight cluster " +
-        "apply`.",
+        "groups to recover.\n\nTo also restore the streams that were lost with the server, " +
+        "use `relight cluster apply`.",
     )
     .addOption(flagOption("backups"))
     .addOption(flagOption("allowLoss"))

@@ -21,16 +21,16 @@ export function renderFindings(examination: Examination, notSeen: readonly Blind
     return count === 0
       ? ""
       : severity === "info"
-        ? `${count} informational`
+        ? countText(count, "informational finding")
         : countText(count, severity === "critical" ? "critical finding" : "warning");
   });
+  const passedIds = passed.length === 0 ? "" : ` (${passed.map(({ id }) => id).join(", ")})`;
   const found = counts.filter((part) => part !== "").join(", ") || "No problems found";
-  lines.push(
-    `${found}. ${countText(passed.length, "check")} passed: ${passed.map(({ id }) => id).join(" ") || "none"}.`,
-  );
+  lines.push(`${found}. ${countText(passed.length, "check")} passed${passedIds}.`);
   for (const why of new Set(skipped.map((check) => check.why))) {
     const checks = skipped.filter((check) => check.why === why);
-    lines.push(`Skipped (${why}): ${checks.map(({ id, title }) => `${id} ${title}`).join("; ")}.`);
+    lines.push(`Skipped ${countText(checks.length, "check")} (${why}):`);
+    lines.push(`  ${checks.map(({ id, title }) => `${title} (${id})`).join(", ")}`);
   }
   lines.push(...notSeenLines(notSeen));
   return `${lines.join("\n")}\n`;

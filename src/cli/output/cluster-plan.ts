@@ -126,7 +126,7 @@ function when({ until, after }: PlanStep, { steps, plannedAt }: ClusterPlan): st
 
 function* argumentRows(step: PlanStep): Generator<readonly [label: string, text: string]> {
   const { backup, replicas, quorumNeeded, preferred } = step.arguments;
-  if (backup !== null) yield ["From", backup];
+  if (backup !== null) yield ["Backup", backup];
   if (replicas !== null) yield ["Replicas", String(replicas)];
   if (quorumNeeded !== null) yield ["Quorum", String(quorumNeeded)];
   if (preferred !== null) yield [step.kind === "step-down" ? "Leader" : "To", preferred];
@@ -148,8 +148,9 @@ function leftForPerson({ steps, complete }: ClusterPlan): readonly string[] {
   }
   const lines = [...left.values()].map(({ hint, verb, indices }) => {
     const numbers = shortNameList(indices.map((index) => String(index + 1)));
-    const targets = shortNameList(indices.flatMap((index) => (steps[index] ? [targetOf(steps[index])] : [])));
-    return `  ${indices.length === 1 ? "step" : "steps"} ${numbers}, ${verb} ${targets}: ${readableTimes(hint)}`;
+    const targets = new Set(indices.flatMap((index) => (steps[index] ? [targetOf(steps[index])] : [])));
+    const heading = `${indices.length === 1 ? "Step" : "Steps"} ${numbers} (${verb} ${shortNameList([...targets])})`;
+    return `  ${heading}: ${readableTimes(hint)}`;
   });
   return ["Action required:", ...lines, ...decisionLines(codes), ""];
 }

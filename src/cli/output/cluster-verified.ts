@@ -70,7 +70,7 @@ function conclusion(verdict: Verdict, deep: boolean, streams: readonly VerifiedS
     count("damaged") > 0 ? `${countText(count("damaged"), "stream")} damaged` : "",
     count("unproven") > 0 ? `${countText(count("unproven"), "stream")} not verified` : "",
     count("proven") > 0
-      ? `${countText(count("proven"), "stream")} ${deep ? "verified" : "with matching counters"}`
+      ? `${countText(count("proven"), "stream")} ${deep ? "verified" : "passed the replica counter check"}`
       : "",
   ].filter((part) => part !== "");
   if (parts.length === 0) return "No streams found.";
@@ -84,16 +84,19 @@ function renderStream(stream: VerifiedStream, view: StatusView): readonly string
   const read =
     content === null || content.messages === 0
       ? ""
-      : `, ${countText(content.messages, "message")} ${scope(content)} in ${formatSeconds(content.tookMs / 1_000)}`;
-  const head = `${mark(verdict, view)}  ${stream.account} > ${stream.stream}${read}: ${stream.reason}`;
+      : `. ${scope(content)} in ${formatSeconds(content.tookMs / 1_000)}.`;
+  const head = `${mark(verdict, view)}  ${stream.account} > ${stream.stream}: ${stream.reason}${read}`;
   // One line is enough when nothing is wrong, or when the reason is the same for all replicas.
   const sameReason = verdict === "unproven" && new Set(replicas.map(({ notRead }) => notRead)).size === 1;
   if (verdict === "proven" || sameReason) return [head];
   return [head, ...replicas.flatMap((replica) => renderReplica(replica, stream, view))];
 }
 
-function scope({ sampled, firstSeq, lastSeq }: NonNullable<VerifiedStream["content"]>): string {
-  return sampled ? "sampled" : `(sequences ${groupDigits(firstSeq)} to ${groupDigits(lastSeq)}) read`;
+function scope({ messages, sampled, firstSeq, lastSeq }: NonNullable<VerifiedStream["content"]>): string {
+  const count = countText(messages, "message");
+  if (sampled) return `Sampled ${count}`;
+  if (firstSeq === lastSeq) return `Read ${count} (sequence ${groupDigits(firstSeq)})`;
+  return `Read ${count} (sequences ${groupDigits(firstSeq)} to ${groupDigits(lastSeq)})`;
 }
 
 function renderReplica(replica: VerifiedReplica, { leader }: VerifiedStream, view: StatusView): readonly string[] {

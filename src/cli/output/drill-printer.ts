@@ -1,3 +1,4 @@
+import { stepLabel } from "../../cluster/plan/step-label.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
@@ -109,17 +110,16 @@ export class DrillPrinter {
   }
 
   #step({ kind, id, why, state, seconds }: DrillStep): void {
-    const subject = id.slice(kind.length + 1);
     const reason = state === "done" ? (shortReasons[kind] ?? why) : why;
     this.#out.line(
-      `  ${state === "done" ? "✓" : "✗"} ${`${kind} ${subject}`.padEnd(26)} ${formatSeconds(seconds).padStart(7)}  ${reason}`,
+      `  ${state === "done" ? "✓" : "✗"} ${stepLabel(id).padEnd(30)} ${formatSeconds(seconds).padStart(7)}  ${reason}`,
     );
   }
 }
 
 /** Short reasons for the usual steps; those in the plan are longer. */
 const shortReasons: Readonly<Record<string, string>> = {
-  "peer-remove": "replicas reassigned to the spare server",
+  "peer-remove": "replicas moved to the spare server",
   "delete-stub": "empty placeholder stream deleted",
   restore: "restored from backup and verified",
 };

@@ -21,7 +21,7 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
   if (steps.length === 0) return [];
   const lines = steps.slice(0, shownLines).map(stepLine);
   if (steps.length > shownLines)
-    lines.push(`show ${countText(steps.length - shownLines, "more step")} with: relight cluster plan`);
+    lines.push(`to see ${countText(steps.length - shownLines, "more step")}, run: relight cluster plan`);
   const blockers = new Map(steps.flatMap((step) => step.blockers).map((blocker) => [blocker.text, blocker]));
   const shown = [...blockers.values()].slice(0, shownLines);
   for (const [index, { text, hint }] of shown.entries()) {

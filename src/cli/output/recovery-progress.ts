@@ -44,7 +44,7 @@ export class RecoveryProgress implements Disposable {
   take(event: RecoveryEvent): void {
     switch (event.kind) {
       case "looking":
-        if (event.waitMs > 1_000) this.#line(`probing again in ${Math.ceil(event.waitMs / 1000)} s`);
+        if (event.waitMs > 1_000) this.#line(`checking the cluster again in ${Math.ceil(event.waitMs / 1000)} s`);
         return;
       case "reading-backups":
         this.#line(`verifying ${countText(event.count, "backup")} (${formatBytes(event.bytes)})`);
@@ -63,11 +63,13 @@ export class RecoveryProgress implements Disposable {
         return;
       case "progress":
         this.#progress(
-          visibleText(`${stepName(event.step)}, ${formatSeconds(event.seconds)}: ${readableTimes(event.text)}`),
+          visibleText(
+            `${stepName(event.step)} (${formatSeconds(event.seconds)} elapsed): ${readableTimes(event.text)}`,
+          ),
         );
         return;
       case "changed":
-        this.#line(`cluster state changed, probing again: ${event.changes.join("; ")}`);
+        this.#line(`checking the cluster again because its state changed: ${event.changes.join("; ")}`);
         return;
       case "notice":
         this.#line(event.text);
@@ -86,7 +88,7 @@ export class RecoveryProgress implements Disposable {
         const newSteps = event.plan.steps.filter(isNew);
         for (const { id } of event.plan.steps) this.#knownSteps.add(id);
         // The first plan with more than a wait is printed by itself, see `planPrinter`.
-        if (this.#planShown && newSteps.length > 0) this.#line(`added to the plan: ${listSteps(newSteps)}`);
+        if (this.#planShown && newSteps.length > 0) this.#line(`new steps in the plan: ${listSteps(newSteps)}`);
         this.#planShown ||= event.plan.outlook !== "wait";
         return;
       }
@@ -168,6 +170,6 @@ export function planPrinter(
     }
     if (situation !== null) printText(`${situation}\n`);
     const own = plan.steps.filter(({ kind, by, state }) => kind !== "wait" && by === "relight" && state !== "blocked");
-    if (hasSteps && plan.outlook === "act") printText(`Steps: ${listSteps(own)}.\n`);
+    if (hasSteps && plan.outlook === "act") printText(`Planned steps: ${listSteps(own)}.\n`);
   };
 }

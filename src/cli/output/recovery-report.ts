@@ -1,6 +1,7 @@
 import { type RecoveryOutcome, type StepRecord, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { stepLabel } from "../../cluster/plan/step-label.ts";
 import { Flag, flagDeclarations } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { isAddressLine } from "../../restore/plan/stream-address.ts";
@@ -63,7 +64,7 @@ function restoredLines(done: readonly StepRecord[]): readonly string[] {
 
 function restoredLine(step: StepRecord): string {
   const { takenAt, lastSeq } = step.arguments;
-  return `    Restored ${targetOf(step)} to ${timeText(takenAt ?? "")} (sequence ${lastSeq})`;
+  return `    Restored ${targetOf(step)} from the backup of ${timeText(takenAt ?? "")} (last sequence ${lastSeq})`;
 }
 
 function noteLines(done: readonly StepRecord[]): readonly string[] {
@@ -81,7 +82,10 @@ function noteLines(done: readonly StepRecord[]): readonly string[] {
 function failureLines({ status, steps, failed }: RecoveryOutcome): readonly string[] {
   const records = failed.flatMap((id) => steps.findLast((step) => step.id === id) ?? []);
   if (status === "failed" && records.length === 1) return records.map(({ error }) => `     ${error?.hint}`);
-  return records.flatMap(({ id, error }) => [`  - ${id}: ${error?.message}`, `    ${error?.hint}`]);
+  return records.flatMap(({ id, error }) => [
+    `  - Step "${stepLabel(id)}" failed: ${error?.message}`,
+    `    ${error?.hint}`,
+  ]);
 }
 
 /** The codes of everything that blocks the steps that are left. */

@@ -43,14 +43,14 @@ const healthyText = ({ servers, streams }: ClusterStatus): string =>
   `The cluster is healthy: ${countText(servers.length, "server")}, ${countText(streams.length, "stream")}`;
 
 const effects: readonly (readonly [StreamState, one: string, many: string])[] = [
-  ["gone", "is missing", "are missing"],
+  ["gone", "is unavailable", "are unavailable"],
   ["no-quorum", "has lost quorum", "have lost quorum"],
   ["no-leader", "has no leader", "have no leader"],
-  ["short", "is under-replicated", "are under-replicated"],
+  ["short", "is degraded", "are degraded"],
   ["unknown", "is in an unknown state", "are in an unknown state"],
 ];
 
-/** "n3 is down: 4 streams are missing, 10 are under-replicated"; null when all is well. */
+/** "n3 is down: 4 streams are unavailable and 10 are degraded"; null when all is well. */
 function problemText({ meta, servers, streams, light }: ClusterStatus, { later }: ClusterState): string | null {
   const down = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
   const causes = [
@@ -65,7 +65,7 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
   });
   const counts = counted.map(({ count, text }, index) => `${index === 0 ? countText(count, "stream") : count} ${text}`);
   if (causes.length + counts.length > 0) {
-    return [nameList(causes), counts.join(", ")].filter((part) => part !== "").join(": ");
+    return [nameList(causes), nameList(counts)].filter((part) => part !== "").join(": ");
   }
   const server = servers.find((one) => one.light === "red" || one.light === "yellow");
   const stream = streams.find((one) => one.light === "red" || one.light === "yellow");
@@ -131,8 +131,10 @@ function lossText({ steps, outlook }: ClusterPlan, view: View, missing: readonly
   );
   const consumers = findConsumersAtRisk(view, removed).map(({ key, name }) => `${key} > ${name}`);
   const losses = [
-    ...(open.size > 0 ? [`Unrecoverable without a backup or the original disks: ${shortNameList([...open], 3)}`] : []),
-    ...(released.length > 0 ? [`Permanently lost (loss accepted): ${shortNameList(released, 3)}`] : []),
+    ...(open.size > 0
+      ? [`${shortNameList([...open], 3)} cannot be recovered without a backup or the original disks`]
+      : []),
+    ...(released.length > 0 ? [`You accepted the permanent loss of ${shortNameList(released, 3)}`] : []),
     ...(lacking.length > 0
       ? [`The backups do not contain the newest messages of ${shortNameList(lacking.map(keyOf), 3)}`]
       : []),

@@ -1,21 +1,20 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { stepObject, stepVerb } from "../../cluster/plan/step-label.ts";
 import { Flag } from "../../hints/flag.ts";
 
 type NamedStep = Pick<PlanStep, "id" | "kind" | "target">;
 
 /** What a step changes: "n2", "APP/ORDERS", "APP/ORDERS > billing" or "APP/ORDERS on n2". */
-export function targetOf({ id, kind, target: { server, account, stream, consumer } }: NamedStep): string {
-  // The id of this kind contains wording that is frozen, so that saved plans stay valid.
-  if (kind === "add-node" && server === null) return "(any suitable server)";
-  if (stream === null) return server ?? id.slice(kind.length + 1);
+export function targetOf({ id, target: { server, account, stream, consumer } }: NamedStep): string {
+  // After a removal the target is the removed server, but the step waits for the replicas that replace it.
+  if (stream === null) return server === null || id.startsWith("wait:healed:") ? stepObject(id) : server;
   const name = `${account}/${stream}${consumer === null ? "" : ` > ${consumer}`}`;
   return server === null ? name : `${name} on ${server}`;
 }
 
-/** Plans call a decision of the operator "ask". */
-export const verbOf = ({ kind }: Pick<PlanStep, "kind">): string => (kind === "ask" ? "review" : kind);
+export const verbOf = ({ kind }: Pick<PlanStep, "kind">): string => stepVerb(kind);
 
-/** A step in a few words: "peer-remove n2", "decide on APP/ORDERS". */
+/** A step in a few words: "peer-remove n2", "review APP/ORDERS". */
 export const stepName = (step: NamedStep): string => `${verbOf(step)} ${targetOf(step)}`;
 
 /** The decisions that blockers ask an operator for, by the blockers' codes, with the flag that gives each. */
@@ -23,20 +22,20 @@ const decisions: readonly (readonly [codes: RegExp, flag: string, effect: string
   [
     /^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/,
     `${Flag.backups} <dir>`,
-    "restore from a backup directory",
+    "use the backups in this directory",
   ],
   [
     /^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/,
     `${Flag.allowLoss} ACCOUNT/STREAM`,
-    "accept the data loss",
+    "continue even if this stream loses messages",
   ],
-  [/^add-node$/, Flag.withoutSpare, "accept fewer replicas"],
-  [/^inventory-unseen$/, `${Flag.accountContext} <name>`, "add another account by context"],
-  [/^inventory-unseen$/, `${Flag.accountCreds} <file>`, "add another account by credentials file"],
-  [/^inventory-unseen$/, `${Flag.allowLoss} 'ACCOUNT/*'`, "accept data loss for the whole account"],
+  [/^add-node$/, Flag.withoutSpare, "continue with fewer replicas than configured"],
+  [/^inventory-unseen$/, `${Flag.accountContext} <name>`, "connect to another account with this context"],
+  [/^inventory-unseen$/, `${Flag.accountCreds} <file>`, "connect to another account with these credentials"],
+  [/^inventory-unseen$/, `${Flag.allowLoss} 'ACCOUNT/*'`, "continue even if this account loses streams"],
   [/^(may-come-back|meta-quorum)$/, `${Flag.gone} <server>`, "declare the server permanently lost"],
-  [/^(on-purpose|written-since)$/, `${Flag.restore} ACCOUNT/STREAM`, "restore the stream"],
-  [/^(on-purpose|written-since)$/, `${Flag.accept} ACCOUNT/STREAM`, "accept the stream's current state"],
+  [/^(on-purpose|written-since)$/, `${Flag.restore} ACCOUNT/STREAM`, "restore this stream from its backup"],
+  [/^(on-purpose|written-since)$/, `${Flag.accept} ACCOUNT/STREAM`, "keep this stream as it is now"],
 ];
 
 /** The flags that give the decisions these blockers ask for. */

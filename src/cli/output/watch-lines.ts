@@ -10,7 +10,7 @@ import { countText, readableTimes } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { lightMarks } from "./cluster-status.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
-import { targetOf } from "./step-names.ts";
+import { stepName } from "./step-names.ts";
 
 /** Steps can take long; their progress is reported this often. */
 const progressEveryMs = 10_000;
@@ -86,18 +86,18 @@ export class WatchLines {
     switch (event.kind) {
       case "step-begun":
         this.#lastProgress = this.#clock.monotonic();
-        return [`      ${event.step.kind} ${targetOf(event.step)} ...`];
+        return [`      ${stepName(event.step)} ...`];
       case "step-ended": {
-        const { kind, state, seconds, error } = event.step;
+        const { state, seconds, error } = event.step;
         const end = state === "done" ? "done" : state === "failed" ? `FAILED: ${error?.message}` : "cancelled";
-        return [`      ${kind} ${targetOf(event.step)}: ${end} (${formatSeconds(seconds)})`];
+        return [`      ${stepName(event.step)}: ${end} (${formatSeconds(seconds)})`];
       }
       case "progress":
         if (this.#clock.monotonic() - this.#lastProgress < progressEveryMs) return [];
         this.#lastProgress = this.#clock.monotonic();
-        return [`      ${event.step.kind} ${targetOf(event.step)}: ${event.text}`];
+        return [`      ${stepName(event.step)}: ${event.text}`];
       case "changed":
-        return [`      cluster state changed, probing again: ${event.changes.join("; ")}`];
+        return [`      checking the cluster again because its state changed: ${event.changes.join("; ")}`];
       case "notice":
         return [`      ${event.text}`];
       case "warning":
@@ -113,7 +113,8 @@ export class WatchLines {
 
 function changeLine({ subject, name, light, reason, vanished }: WatchedChange): string {
   const what = subject === "meta" ? "meta group" : `${subject} ${name}`;
-  return `${(vanished ? "-" : lightMarks[light]).padEnd(4)}  ${what}: ${reason}`;
+  if (vanished) return `${"-".padEnd(4)}  ${what} ${reason}`;
+  return `${lightMarks[light].padEnd(4)}  ${what}: ${reason}`;
 }
 
 const lossLines = (report: LossReport): readonly string[] =>

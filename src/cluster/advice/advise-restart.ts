@@ -169,14 +169,15 @@ function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedSt
   // Only somebody who has asked for a removal hears of this way, which leaves streams short of a replica.
   const isOptional = failed.every(({ byWord }) => byWord) && missing.every((step) => step.arguments.fewerWillDo);
   const newServers = isOne ? "a server with a new name" : "servers with new names";
-  const added = missing.length > 0 ? ` add ${newServers}${isOptional ? ` (or pass ${Flag.withoutSpare})` : ""},` : "";
+  const added =
+    missing.length > 0 ? ` and add ${newServers}${isOptional ? ` (or pass ${Flag.withoutSpare})` : ""}` : "";
   const stopped = `keep ${isOne ? "it" : "them"} stopped`;
   const { released, cluster } = recovery.words;
   const actions = released.length > 0 ? ["accept the data loss above"] : [];
   if (cluster !== undefined) actions.push(`restore the lost streams in cluster ${cluster}`);
   return {
     text:
-      `If ${nameList(gone)} ${isOne ? "is" : "are"} permanently lost, ${stopped},${added} and ` +
+      `If ${nameList(gone)} ${isOne ? "is" : "are"} permanently lost, ${stopped}${added}. Then ` +
       `${actions.join(" and ") || "run"}`,
     command: recoveryCommand("apply", recovery),
   };

@@ -53,8 +53,8 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   }
   const { path: ledger, before } = await openLedger(request.ledger, system, request.repository);
   if (ledger === null) {
-    throw new RelightError("USAGE", "no default ledger exists because the server is not part of a cluster", {
-      hint: `To recover a standalone server, specify a ledger file with ${Flag.ledger}.`,
+    throw new RelightError("USAGE", "cannot start a cluster recovery because the server is not part of a cluster", {
+      hint: `To recover a standalone server, specify a file for the recorded stream state with ${Flag.ledger}.`,
     });
   }
   const probe = await observeCluster({ ...observersOf(session), ledger: before, signal, clock });

@@ -4,6 +4,7 @@ import { pause } from "../../system/until.ts";
 import { shortTextList } from "../../text/text.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import { judgeStep } from "./judge-step.ts";
@@ -68,7 +69,7 @@ export async function awaitEffect(
     if (lacks.length > 0 && (stuckMs > timeoutMs || tooLong)) {
       throw new RelightError(
         "STEP_UNVERIFIED",
-        `failed to verify step ${step.id}: no progress for ${Math.round(stuckMs / 1000)} s ` +
+        `failed to verify step "${stepLabel(step.id)}": no progress for ${Math.round(stuckMs / 1000)} s ` +
           `(${shortTextList(lacks, shown)})`,
         {
           context: { step: step.id, lacks },

@@ -1,6 +1,7 @@
 import { Flag } from "../../hints/flag.ts";
 import { shortTextList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { type Failure, streamOfStep } from "./tally.ts";
 
@@ -56,7 +57,7 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
     } else if (hangs !== undefined) {
       held.set(id, hangs);
       if (kind !== "wait") {
-        const text = `skipped ${id} because ${hangs} failed`;
+        const text = `step "${stepLabel(id)}" was skipped because step "${stepLabel(hangs)}" failed`;
         left.push({ step: id, text, hint: "Fix the error, then rerun the command to resume." });
       }
     } else if (id.startsWith("wait:returned:")) {
@@ -115,15 +116,18 @@ function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<Le
   const { accounts, only, done, declined } = allowances;
   if (only && !only.has(id)) {
     return {
-      text: `step ${id} is not in the plan file`,
+      text: `step "${stepLabel(id)}" is not in the plan file`,
       hint: "The cluster has changed since the plan was created. Create a new plan.",
     };
   }
   if (declined.has(id))
-    return { text: `step ${id} was declined`, hint: "Rerun the command and confirm the step to continue." };
+    return {
+      text: `step "${stepLabel(id)}" was declined`,
+      hint: "Rerun the command and confirm the step to continue.",
+    };
   if (done.has(id)) {
     return {
-      text: `step ${id} succeeded, but the problem has recurred`,
+      text: `step "${stepLabel(id)}" succeeded, but the problem has recurred`,
       hint: "To find the cause, run: relight cluster doctor",
     };
   }
@@ -131,7 +135,7 @@ function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<Le
   if (!ofSystem && target.account !== null && !accounts.has(target.account)) {
     return {
       account: target.account,
-      text: `skipped ${id}: no credentials for account ${target.account}`,
+      text: `step "${stepLabel(id)}" was skipped because there are no credentials for account ${target.account}`,
       hint:
         `Rerun the command with credentials for account ${target.account}: ${Flag.accountContext} <context> or ` +
         `${Flag.accountCreds} <file>.`,

@@ -3,6 +3,7 @@ import { capitalized, shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { copiesAmong, lostCopy } from "../plan/lost-copies.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import type { View } from "../plan/view.ts";
 import type { ManualCheck } from "../state/ledger.ts";
 import type { LeftOver, RecoveryOutcome, StepRecord } from "./recovery-request.ts";
@@ -105,7 +106,10 @@ function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, 
       return `${many}. ${whatFailed(steps, failed)}`;
     case "cancelled":
       if (steps.at(-1)?.state !== "unknown") return `${done === 0 ? "No steps were completed" : many}.`;
-      return `${done === 0 ? "" : `${many}. `}Step ${steps.at(-1)?.id} was interrupted and its result is unknown.`;
+      return (
+        (done === 0 ? "" : `${many}. `) +
+        `Step "${stepLabel(steps.at(-1)?.id ?? "")}" was interrupted and its result is unknown.`
+      );
   }
 }
 
@@ -117,8 +121,8 @@ function wholeExcept({ fewer, released, lossReport }: EndedRun): string {
 }
 
 function whatFailed(steps: readonly StepRecord[], failed: readonly string[]): string {
-  if (failed.length > 1) return `${failed.length} steps failed: ${failed.join(", ")}`;
-  return `Step ${failed[0]} failed: ${steps.findLast(({ id }) => id === failed[0])?.error?.message}`;
+  if (failed.length > 1) return `${failed.length} steps failed: ${failed.map(stepLabel).join(", ")}`;
+  return `Step "${stepLabel(failed[0] ?? "")}" failed: ${steps.findLast(({ id }) => id === failed[0])?.error?.message}`;
 }
 
 /**

@@ -11,6 +11,7 @@ import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import { viewOf } from "../plan/view.ts";
 import {
   emptyLedger,
@@ -149,7 +150,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     );
   } catch (thrown) {
     error = options.signal?.aborted
-      ? new RelightError("CANCELLED", `step ${step.id} was cancelled`, { cause: thrown })
+      ? new RelightError("CANCELLED", `step "${stepLabel(step.id)}" was cancelled`, { cause: thrown })
       : asRelightError(thrown);
     // The server refused the request, so the step did not take effect.
     const refused = step.kind === "restore" ? untouched.has(error.code) : !sent && !ambiguous.has(error.code);

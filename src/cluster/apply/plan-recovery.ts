@@ -64,8 +64,8 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   if (!connection?.info?.cluster) {
     throw new RelightError("USAGE", "cannot plan a recovery: the server is not part of a cluster", {
       hint:
-        "Check the server with `relight cluster status`. To restore a lost stream, run: relight stream restore " +
-        "<backup>",
+        "Check the server with `relight cluster status`. " +
+        "To restore a lost stream, run: relight stream restore <backup>",
     });
   }
   const known = await openLedger(request.ledger, connection, request.repository);

@@ -28,7 +28,7 @@ export async function recoverCluster(
   const usual = recoveryPlaces(request.ledger);
   const { audit = usual.audit, newBackups = usual.newBackups } = request;
   const places = { audit, newBackups, lock: usual.lock };
-  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "the recovery lock for this cluster" });
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "recovery of this cluster" });
   const log = await AuditLog.open(options, places.audit, randomUUID());
   const shared = await openSharedRecovery(request, newBackups, options);
   const known = await readLedgerFile(request.ledger);

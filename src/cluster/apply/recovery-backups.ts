@@ -133,7 +133,7 @@ export class RecoveryBackups {
       .map(({ backup }) => ({ ...backup, proven: true }));
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
-      text: `${text}; the backup is not restorable`,
+      text: `${text}. The backup cannot be restored`,
       hint:
         `To accept the stream's current state, pass ${shellCommand`--accept ${key}`}. To see why the backup cannot ` +
         `be restored, run: ${shellCommand`relight stream restore ${backup.path} --dry-run`}`,

@@ -1,4 +1,5 @@
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { LeftOver } from "./recovery-request.ts";
@@ -47,7 +48,7 @@ export class SettleTimer {
     const changes = this.changes(now);
     if (changes.length === 0) return [];
     const text =
-      `the cluster changed after ${step === undefined ? "the recovery started" : `step ${step}`}: ` +
+      `the cluster changed after ${step === undefined ? "the recovery started" : `step "${stepLabel(step)}"`}: ` +
       `${changes.join("; ")}`;
     return [{ step: null, text, hint: "Fix the problem, then rerun the command to resume." }];
   }

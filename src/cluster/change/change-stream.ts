@@ -50,7 +50,7 @@ export async function changeStream(
 ): Promise<ChangeOutcome> {
   const { change, account, system, force } = request;
   const places = recoveryPlaces(request.ledger);
-  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "the recovery lock for this cluster" });
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "recovery of this cluster" });
   const observer = new ClusterObserver({ account, system, ledger: request.ledger }, options);
   const planned = await plan(options, request, observer);
   const changePlan = planChange(planned, change, versionOf(account));
@@ -72,7 +72,7 @@ export async function changeStream(
     audit: record === null ? null : (request.audit ?? places.audit),
   });
   if (blockers.some(({ code }) => code === "leads-already")) return outcome("nothing", `${blockers[0]?.text}.`);
-  if (blockers.length > 0 && !force) return outcome("refused", `No changes were made: ${blockers[0]?.text}.`);
+  if (blockers.length > 0 && !force) return outcome("refused", `No changes were made. Reason: ${blockers[0]?.text}.`);
   if (request.dryRun) return outcome("planned", `Dry run: ${step.why}.`);
   if (request.confirm && !(await request.confirm(changePlan)))
     return outcome("declined", "Aborted. No changes were made.");
@@ -140,8 +140,8 @@ function missingReplicas({ last }: ClusterObserver, step: PlanStep): readonly st
   if (down.length === 0 && alive.length >= replicas) return [];
   const dead = down.length > 0 ? ` (${nameList(down)} ${down.length === 1 ? "is" : "are"} not responding)` : "";
   return [
-    `${stream.name} has ${alive.length} of ${replicas} replicas online${dead}. For the next step, run: relight ` +
-      "cluster plan",
+    `${stream.name} has ${alive.length} of ${replicas} replicas online${dead}. ` +
+      "For the next step, run: relight cluster plan",
   ];
 }
 

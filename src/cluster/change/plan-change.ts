@@ -100,20 +100,22 @@ const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) =>
   const silent = serversOfKind(view, "silent", "gone").filter((one) => !(group ?? []).includes(one.name));
   const drops =
     view.rules.mayPickOfflinePeer && silent.length > 0
-      ? `; this nats-server version would choose an offline server (${nameList(silent.map((one) => one.name))})`
+      ? `. This nats-server version would choose an offline server (${nameList(silent.map((one) => one.name))})`
       : view.rules.streamPeerRemoveDropsAnyway
-        ? "; this nats-server version would return an error but still remove the peer"
+        ? ". This nats-server version would return an error but still remove the peer"
         : "";
   if (size > 1) requireCandidate(view, stream, block, drops);
   return makeStep({
     kind: "peer-remove",
     id: `${key} ${server}`,
     target: { server, peer, account, stream: name },
-    why: `the replica of ${key} on ${server} will be replaced (candidates: ${possibleServers(view, stream)})`,
+    why:
+      `the replica of ${key} on ${server} will be replaced ` +
+      `(possible destinations: ${possibleServers(view, stream)})`,
     risk:
       `the replica on ${server} will be deleted` +
-      (server === leader ? "; the stream will have no leader for a few seconds" : "") +
-      (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than the stream may be reset" : ""),
+      (server === leader ? ". The stream will have no leader for a few seconds" : "") +
+      (view.rules.resetsSmallerConsumers ? ". Consumers with fewer replicas than the stream may be reset" : ""),
     precondition: [
       oneMetaLeader,
       condition("streams-at-quorum", "enough other replicas are up to date with the leader"),
@@ -167,8 +169,10 @@ const planMove: PlanVerb<"move"> = (view, stream, change, block) => {
     kind: "move",
     id: `${key} off ${server}`,
     target: { server, peer, account, stream: name },
-    why: `${key} and its data will be moved off ${server} (candidates: ${possibleServers(view, stream)})`,
-    risk: `extra load and a few seconds without a leader${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
+    why: `${key} and its data will be moved off ${server} (possible destinations: ${possibleServers(view, stream)})`,
+    risk:
+      "the move adds load, and the stream will have no leader for a few seconds" +
+      `${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
     precondition: [
       oneMetaLeader,
       condition("server-answers", `${server} is responding`),

@@ -214,7 +214,7 @@ async function forceRemoval(
   options: RecoveryOptions,
 ): Promise<StepResult> {
   const places = recoveryPlaces(request.ledger);
-  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "the recovery lock for this cluster" });
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "recovery of this cluster" });
   const log = await AuditLog.open(options, request.audit ?? places.audit, randomUUID());
   await log.write({ event: "begun", evidence: [`step ${step.id} was forced by the operator`] });
   const shared = await openSharedRecovery(request, places.newBackups, { onEvent: options.onEvent });

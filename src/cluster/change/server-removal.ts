@@ -3,6 +3,7 @@ import type { ServerHealth } from "../diagnose/server-health.ts";
 import { candidates, serverRequirement } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import { viewOf } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { isMeant } from "../state/peer-id.ts";
@@ -44,7 +45,7 @@ export function judgeServerRemoval(word: string, request: PlanRequest, plan: Clu
     if (alive.length === 0) return [`${key}: all replicas are on lost servers`];
     if ((wanted ?? 1) === 1) return [`${key}: the only replica is on this server`];
     const { names, need } = candidates(view, stream, group);
-    if (names.length > 0) return [`${key}: the replica can move to ${names.join(" or ")}`];
+    if (names.length > 0) return [`the replica of ${key} can move to ${names.join(" or ")}`];
     return [`${key}: no other server can take the replica (requires ${serverRequirement(need)})`];
   });
   const lost = view.streams.flatMap(({ key, group, alive }) =>
@@ -76,7 +77,7 @@ function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
       before.by === "operator"
         ? (before.blockers[0]?.hint ?? "This step must be done manually.")
         : `To run all steps in order, use: ${shellCommand`relight cluster apply --gone ${step.target.server}`}`;
-    return [block("comes-first", `step ${before.kind} must run first: ${before.why}`, hint)];
+    return [block("comes-first", `step "${stepLabel(before.id)}" must run first: ${before.why}`, hint)];
   });
   const until =
     step.state === "waiting"

@@ -201,7 +201,7 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
     .filter(({ account, goneOnRequestAt }) => goneOnRequestAt == null && !complete.has(account))
     .map(({ account, name: stream, seenAt }): StreamVerdict => {
       const reason =
-        `not found on any server (last seen at ${seenAt}); pass credentials for account ${account} to check ` +
+        `not found on any server (last seen at ${seenAt}). Pass credentials for account ${account} to check ` +
         "whether the stream still exists";
       return { account, stream, state: "unknown", reason, down: [], behind: [], settled: null };
     });

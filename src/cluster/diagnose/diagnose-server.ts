@@ -110,8 +110,8 @@ export function removedAndBack(server: ObservedServer, { meta }: Probe, ledger?:
   if (removedAt === null) {
     if (member || !isKnown(server.jetstream) || !server.jetstream.enabled) return null;
     const text =
-      "runs JetStream outside the meta group, so its data is ignored (it has just started, or restarted after " +
-      "removal)";
+      "runs JetStream outside the meta group, so its data is ignored. " +
+      "The server has just started, or was restarted after its removal";
     return { kind: "stranger", removedAt, text };
   }
   const off = isKnown(server.jetstream) && !server.jetstream.enabled;

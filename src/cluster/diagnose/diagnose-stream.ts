@@ -154,7 +154,7 @@ function describeUnheld(stream: ObservedStream, { sight, servers }: Probe): read
     "not-found": "the stream is not listed in its account",
     "not-asked": "the stream's account was not queried",
   }[answer.kind];
-  const blind = isUnknown(sight.system) ? "; pass system account credentials to locate the stream" : "";
+  const blind = isUnknown(sight.system) ? ". Pass system account credentials to locate the stream" : "";
   return ["unknown", `${why}${blind}`];
 }
 

@@ -78,14 +78,14 @@ export function examine(
 const reasons: Readonly<Record<Need, string>> = {
   "system-account": "requires system account credentials",
   "two-looks": "requires two probes",
-  ledger: `requires a cluster ledger from an earlier run; unavailable with ${Flag.noLedger}`,
+  ledger: `requires a cluster ledger from an earlier run, and cannot run with ${Flag.noLedger}`,
   backups: `requires ${Flag.backups} <dir>`,
   content: `requires ${Flag.deep}`,
   monitoring: "the servers did not report their monitoring ports",
 };
 
 /** Ledgers are found by the name of the cluster, and a standalone server has none. */
-const standaloneLedger = `on a standalone server, requires ${Flag.ledger} <file> from an earlier run`;
+const standaloneLedger = `a standalone server requires ${Flag.ledger} <file> from an earlier run`;
 
 function lacks({ earlier, later }: ClusterState, background: Background, need: Need): boolean {
   switch (need) {

@@ -34,24 +34,21 @@ export function coverageText(view: View, facts: CoverageFacts): string {
   const caveat = moved ?? unwatchedText(unwatched);
   const held =
     baseline === null
-      ? "the stream's last sequence is unknown"
-      : `the stream's last known sequence is ${baseline.lastSeq}`;
-  if (backup === null)
-    return ambiguousText(view, account, name) ?? `${key}: no verified backup found, and ${held}${caveat}`;
-  if (unsure && moved === null) return `${key}: ${asOfText(backup)}; ${held}`;
-  const has = `the backup from ${backup.takenAt} ends at sequence ${backup.lastSeq}`;
+      ? "last sequence of the stream: unknown"
+      : `last known sequence of the stream: ${baseline.lastSeq}`;
+  if (backup === null) return ambiguousText(view, account, name) ?? `${key} has no verified backup (${held})${caveat}`;
+  if (unsure && moved === null) return `${key} ${asOfText(backup)} (${held})`;
+  const has = `the backup of ${key} from ${backup.takenAt} ends at sequence ${backup.lastSeq}`;
   if (!isOwn && created !== null) {
     return (
-      `${key}: ${has} but belongs to a different stream with the same name (created ${backup.created}, expected ` +
-      `${created}); ${held}`
+      `${has} (${held}). The backup belongs to a different stream with the same name ` +
+      `(created ${backup.created}, expected ${created})`
     );
   }
-  if (baseline === null) return `${key}: ${has}, and ${held}`;
+  if (baseline === null) return `${has} (${held})`;
   const lacks = baseline.lastSeq - backup.lastSeq;
-  return (
-    `${key}: ` +
-    `${has}${lacks > 0 ? ` and is missing the last ${countText(lacks, "sequence number")}` : `, and ${held}`}${caveat}`
-  );
+  const comparison = lacks > 0 ? `and is missing the last ${countText(lacks, "sequence number")}` : `(${held})`;
+  return `${has} ${comparison}${caveat}`;
 }
 
 /** "will be restored to 2026-12-18 03:10:00 UTC (3,000 messages), and any later messages will be lost" */
@@ -65,14 +62,14 @@ function asOfText({ takenAt, messages }: UsableBackup): string {
 /** A stream that was moved or created again since it was last seen may have new messages. */
 function movedText(movedFrom: readonly string[]): string | null {
   if (movedFrom.length === 0) return null;
-  return `; the stream is no longer on ${movedFrom.join(", ")}, so any later writes are unknown`;
+  return `. The stream is no longer on ${movedFrom.join(", ")}, so any later writes are unknown`;
 }
 
 function unwatchedText(period: Period | null): string {
   if (period === null) return "";
   const span = spanText(Date.parse(period.until) - Date.parse(period.from));
   return (
-    `; the stream was last seen at ${period.from}, up to ${span} before its server failed, so any later writes are ` +
+    `. The stream was last seen at ${period.from}, up to ${span} before its server failed, so any later writes are ` +
     "unknown"
   );
 }
@@ -88,7 +85,7 @@ function ambiguousText(view: View, account: string, name: string): string | null
   );
 }
 
-export const noLostMessagesText = (key: string): string => `${key}: no backup contains any of the lost messages`;
+export const noLostMessagesText = (key: string): string => `no backup of ${key} contains any of the lost messages`;
 
 /** For a stream that may not lose its last replica. `lacks`: its `coverageText`. */
 export function lastReplicaTexts(view: View, key: string, lacks: string): Pick<Blocker, "text" | "hint"> {
@@ -96,7 +93,7 @@ export function lastReplicaTexts(view: View, key: string, lacks: string): Pick<B
   const mirror =
     copies.length > 0 ? ` Also back up ${copies.join(", ")}, which may contain the most complete copy of ${key}.` : "";
   return {
-    text: `all replicas would be lost. ${lacks}`,
+    text: `all replicas would be lost, and ${lacks}`,
     hint:
       `Restart the server with its disk, or specify a complete backup (${Flag.backups}, -r). ` +
       `To accept the data loss instead, pass ${shellCommand`--allow-loss ${key}`}.${mirror}`,

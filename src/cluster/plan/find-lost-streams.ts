@@ -60,7 +60,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
     if (home.some((server) => mayReturn(view, server))) continue;
     // If nobody knows where the stream was, it is lost only if a server is gone that may have had it.
     if (group === null && !everyServer.some((server) => view.servers.get(server)?.kind === "gone")) continue;
-    const where = group === null ? "a lost server (no running server has a replica)" : group.join(", ");
+    const where = group === null ? "a lost server" : group.join(", ");
     const why = `all replicas of ${key} were on ${where}`;
     losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
   }
@@ -88,7 +88,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
     if (kind !== "emptied" && !named && !isAwaited) {
       block(
         "on-purpose",
-        `${text}, which may be intentional or data loss`,
+        `${text}. Relight cannot tell whether this was intentional`,
         `To restore the stream, pass ${shellCommand`--restore ${key}`}. ` +
           "If the change was intentional or you restored the stream manually, pass " +
           `${shellCommand`--accept ${key}`}.`,

@@ -146,7 +146,7 @@ export const verifications = {
   },
   // The deletion of an offline stream times out, but the servers still carry it out.
   streamGone: {
-    text: "the stream is no longer listed by STREAM.NAMES",
+    text: "the stream is no longer listed in its account",
     done: "stream-gone",
     pollMs: 500,
     giveUpMs: 30_000,

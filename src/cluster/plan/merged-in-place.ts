@@ -60,6 +60,6 @@ export function mergeText({ key, name, health }: LostStream, backup: UsableBacku
     ...(messages > 0 ? [`${countText(messages, "existing message")}`] : []),
     ...(consumers > 0 ? [countText(consumers, "newer consumer")] : []),
   ];
-  const kept = staying.length > 0 ? `, keeping ${staying.join(" and ")}` : "";
+  const kept = staying.length > 0 ? `. The restore will keep ${staying.join(" and ")}` : "";
   return `${key}: missing messages will be restored from a backup of ${countText(backup.messages, "message")}${kept}`;
 }

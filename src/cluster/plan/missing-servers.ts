@@ -1,5 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
-import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
+import { countText, formatBytes, shortCommaList } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -104,7 +104,7 @@ export class MissingServers {
     return [...this.#needs.entries()].map(
       ([needId, { streams, waiting, lost, cramped, refusals, description, servers }]) => {
         const bytes = [...streams.values()].reduce((sum, one) => sum + one, 0);
-        const room = bytes > 0 ? ` Required disk space: ${groupDigits(bytes)} bytes.` : "";
+        const room = bytes > 0 ? ` Required disk space: ${formatBytes(bytes)}.` : "";
         const named = shortCommaList([...streams.keys()]);
         const goOn = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
         const add = `Add ${countText(servers, "server")}${description === anyServer ? "" : ` ${description}`}`;
@@ -120,7 +120,7 @@ export class MissingServers {
           kind: "add-node",
           id: needId,
           by: "operator",
-          why: `not enough eligible servers for the replicas of ${named}. ${accept}${room}`,
+          why: `too few servers can host the replicas of ${named}. ${accept}${room}`,
           risk: "adding a server may raise the meta group's quorum, so remove the lost server immediately afterwards",
           blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], named)],
           verify: verifications.memberCurrent,

@@ -44,7 +44,7 @@ function stepsOf(view: View): readonly PlanStep[] {
       holdStep("sight", [
         {
           code: "no-sight",
-          text: "the servers could not be queried, so no plan can be created",
+          text: "the servers could not be queried",
           hint: sightHints[clusterState.later.sight.system.unseen] ?? "No server responded. Retry in 30 seconds.",
         },
       ]),
@@ -124,11 +124,11 @@ function summaryOf(outlook: Outlook, steps: readonly PlanStep[]): string {
     case "whole":
       return "Nothing to do.";
     case "hold":
-      return `It is not safe to make changes: ${steps[0]?.why}.`;
+      return `It is not safe to make changes. Reason: ${steps[0]?.why}.`;
     case "act":
       return steps.length === 1
-        ? "1 step, ready to run."
-        : `${steps.length} steps. Step ${first} is ready to run.${rest}`;
+        ? "The plan has 1 step, which is ready to run."
+        : `The plan has ${steps.length} steps. Step ${first} is ready to run.${rest}`;
     case "wait":
       return `Waiting for the cluster. No step can run yet.${rest}`;
     case "blocked":
@@ -142,7 +142,8 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
   if (toRemove.length > 0) {
     const gone = toRemove.map(({ name }) => name);
     notes.push(
-      `Before removing ${gone.join(", ")}, prevent any restart and save a copy of each store directory. ` +
+      `Before removing ${gone.join(", ")}, save a copy of each store directory. ` +
+        "Make sure that no lost server can restart. " +
         "A removed server may only rejoin with an empty store directory.",
     );
     for (const server of toRemove) {

@@ -40,7 +40,7 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
           why:
             `${name} is being drained, so all its replicas will move to other servers, including R1 streams and ` +
             "their messages",
-          risk: "additional load, and streams led by this server will have no leader for a few seconds",
+          risk: "the move adds load, and streams led by this server will have no leader for a few seconds",
           precondition,
           after: [...previous, ...needs],
           verify: verifications.serverEmpty,
@@ -58,7 +58,9 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
         why: `${name} is being drained and has a replica of ${stream.key}`,
         // The server ends a move as soon as a quorum of the new group has everything. The old members are a quorum
         // already.
-        risk: `additional load, one stream at a time${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
+        risk:
+          "the move adds load (streams are moved one at a time)" +
+          `${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
         precondition,
         after: [...previous, ...missingServers.before(stream, stream.group ?? [], 1, false)],
         verify: verifications.replicasCurrent,

@@ -22,13 +22,13 @@ import { originKey, originsOf, type View } from "./view.ts";
 
 /** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */
 const stillCharged =
-  "; the restore may exceed the account's storage limit, because this nats-server version counts a removed " +
+  ". The restore may exceed the account's storage limit, because this nats-server version counts a removed " +
   "server's data until all servers are restarted";
 
 const bucketRisk =
-  "old values will be restored as new revisions, and writes between the backup and the data loss are unrecoverable";
+  "old values will be restored as new revisions. Writes between the backup and the data loss are unrecoverable";
 const mergeRisk =
-  "publishes will fail during the merge, and newer messages may be renumbered; messages published between the " +
+  "publishes will fail during the merge, and newer messages may be renumbered. Messages published between the " +
   "backup and the data loss are unrecoverable";
 
 /**
@@ -299,7 +299,7 @@ function comesBack({ backup, baseline }: Coverage): string {
   // A followed state is mostly newer than the last look at the cluster.
   if (backup.lastSeq > baseline.lastSeq) return "";
   return (
-    "; messages acknowledged, purged or deleted after the backup will reappear (backup: " +
+    ". Messages acknowledged, purged or deleted after the backup will reappear (backup: " +
     `${countText(backup.messages, "message")}, stream: ${baseline.messages})`
   );
 }

@@ -53,8 +53,9 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
         "must be removed before the cluster can replace its replicas",
       risk:
         lostCopiesRisk(copies) +
-        `R1 streams on ${name} will be recreated empty, and the data on its disk will be deleted if it rejoins` +
-        (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than their stream may be reset" : ""),
+        `single-replica streams on ${name} will be recreated empty. ` +
+        `If ${name} rejoins, the data on its disk will be deleted` +
+        (view.rules.resetsSmallerConsumers ? ". Consumers with fewer replicas than their stream may be reset" : ""),
       precondition: conditions(view, server),
       after: [...before.always, ...after, ...(previous === null ? [] : [previous])],
       verify: verifications.healed,
@@ -78,6 +79,7 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
 
 function whatItHad(name: string, streams: number): string {
   if (streams === 0) return "the cluster";
+  if (streams === 2) return `both streams with a replica on ${name}`;
   return streams === 1 ? `the stream with a replica on ${name}` : `the ${streams} streams with a replica on ${name}`;
 }
 
@@ -127,7 +129,11 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
     const home = view.memory.get(key)?.servers ?? [];
     const blocker = home.includes(server.name) ? lossBlocker(view, account, stream) : null;
     if (blocker === null || affected.some((one) => one.key === key)) continue;
-    blockers.push({ ...blocker, code: "last-copy", text: `${server.name} may have the last copy, so ${blocker.text}` });
+    blockers.push({
+      ...blocker,
+      code: "last-copy",
+      text: `${server.name} may have the last copy. If the server is removed, ${blocker.text}`,
+    });
   }
   const memory = memoryOfServer(view, server);
   if (!memory.young) evidence.unshift(memory.text);

@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { durationWords } from "../../time/duration.ts";
 import { isMeant } from "../state/peer-id.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { verifications, waitStep } from "./make-step.ts";
@@ -21,8 +22,8 @@ export function planSilent(view: View): readonly PlanStep[] {
     const last =
       goneAt === null
         ? `Pass ${Flag.gone} if it is permanently lost`
-        : `It will be treated as permanently lost at ${goneAt} (after ${thresholds.goneAfterMs / 1000} s) if the ` +
-          `cluster marks it offline by then. Pass ${Flag.gone} to skip the wait`;
+        : `After ${durationWords(thresholds.goneAfterMs)} (at ${goneAt}), ${name} will be treated as ` +
+          `permanently lost if the cluster has marked it offline. Pass ${Flag.gone} to skip the wait`;
     steps.push(
       waitStep({
         id: `server:${name}`,

@@ -43,7 +43,7 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
   };
   if (isUnknown(sight.system)) {
     const what = sight.standalone
-      ? "other accounts and the server's version, storage and health"
+      ? "the server's version, storage and health, and other accounts"
       : "servers, meta group, other accounts and per-replica state";
     add(what, sight.system);
   } else if (isUnknown(meta) && servers.length > 1) {

@@ -146,15 +146,15 @@ function compare(
     last !== null && state !== null && state.lastSeq < last.counters.lastSeq && probe.takenAt >= last.countersAt;
   const loss = compareStates(asState(baseline), { ...asState(state), isOther: !isSameStream(known, seen) && !less });
   if (loss === "created-anew") {
-    const held = `last sequence was ${known.counters?.lastSeq ?? "unknown"} at ${known.countersAt ?? known.seenAt}`;
+    const held = `its last sequence was ${known.counters?.lastSeq ?? "unknown"} at ${known.countersAt ?? known.seenAt}`;
     const whole = state !== null && known.counters !== null && holdsAll(state, known.counters);
-    const same = whole ? "; its message count has not dropped, which suggests a manual restore" : "";
+    const same = whole ? ". Its message count has not dropped, which suggests a manual restore" : "";
     // While publishers write, a follower is often ahead of an earlier answer. It has the new stream all the same.
     const isOnlyStream = isSeenWhole && ahead.every(({ leader }) => leader === seen.leader);
     sign("created-anew", `${name} was recreated at ${created} (${held})${same}`, isOnlyStream);
     return;
   }
-  const text = `(last sequence was ${baseline?.lastSeq ?? "unknown"} at ${countersAt ?? known.seenAt})`;
+  const text = `(its last sequence was ${baseline?.lastSeq ?? "unknown"} at ${countersAt ?? known.seenAt})`;
   if (state === null || baseline === null || isRestoredOnRequest(comparison)) return;
   if (loss === "went-back") {
     // For most streams `streamLosses` decides that.

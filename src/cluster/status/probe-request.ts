@@ -84,5 +84,5 @@ export async function openClusterMemory(
 /** Says where the ledger is when this run creates it. */
 export function tellNewLedger({ path, before }: OpenedLedger, notify: Notify): void {
   if (path === null || before !== undefined) return;
-  notify({ text: `created cluster ledger ${path}` });
+  notify({ text: `created cluster ledger ${path} to record stream state` });
 }

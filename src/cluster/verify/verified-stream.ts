@@ -85,7 +85,7 @@ export function describeVerified({ verdict, replicas, content }: Omit<VerifiedSt
       ];
       return `${server}: ${facts.filter((fact) => fact !== "").join(", ")}`;
     });
-    return `${parts.join("; ")}; ${whole === "" ? "no intact replica" : `intact on ${whole}`}`;
+    return `${parts.join("; ")} (${whole === "" ? "no intact replica" : `intact on ${whole}`})`;
   }
   if (verdict === "unproven") {
     const why = replicas.find(({ notRead }) => notRead !== null);
@@ -96,7 +96,7 @@ export function describeVerified({ verdict, replicas, content }: Omit<VerifiedSt
   if (content?.sampled) return "sampled messages match on all replicas";
   return replicas.length === 1
     ? "the single replica is fully readable"
-    : `messages match on all ${replicas.length} replicas`;
+    : `messages match on ${replicas.length === 2 ? "both" : `all ${replicas.length}`} replicas`;
 }
 
 function messages(runs: readonly SequenceRun[]): string {

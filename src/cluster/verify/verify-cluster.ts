@@ -96,7 +96,11 @@ async function readContent(
   const api = byAccount(clusterState.later, options).get(stream.account);
   const unread = (reason: string): VerifiedStream => {
     const verdict = worstOf([counted.verdict, "unproven"]);
-    return { ...counted, verdict, reason: verdict === "damaged" ? `${counted.reason}; not read: ${reason}` : reason };
+    return {
+      ...counted,
+      verdict,
+      reason: verdict === "damaged" ? `${counted.reason}. Messages were not read: ${reason}` : reason,
+    };
   };
   if (api === undefined || stream.answer.kind === "not-asked") {
     return unread(`reading the messages requires credentials for account ${stream.account}`);
@@ -107,8 +111,9 @@ async function readContent(
   const copies = counted.replicas.filter((replica) => replica.counted !== null).length;
   if ((copies === 1 || counted.replicas.length === 1) && options.streams.length === 0) {
     return unread(
-      "skipped, because reading a damaged single replica can cause further data loss. Select the stream with " +
-        `${Flag.stream} to read it anyway, or check it with: relight stream backup <stream> <dir>`,
+      "skipped, because reading a damaged single replica can cause further data loss. " +
+        `To read it anyway, pass ${Flag.stream}. ` +
+        "To check it with a backup instead, run: relight stream backup <stream> <dir>",
     );
   }
   const state = knownOr(stream.state, null);

@@ -2,6 +2,7 @@ import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
+import { stepLabel } from "../plan/step-label.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
@@ -125,8 +126,11 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
   if (kind === "wait") return [];
   const { account, others } = request.clusterState.later.sight;
   const foreign = target.stream !== null && ![account, ...others].includes(target.account ?? "");
-  if (foreign) return [{ code: "account", text: `step ${id} requires credentials for account ${target.account}` }];
-  return safe && kinds.has(kind) ? [] : [{ code: "step-not-safe", text: `step ${id} requires confirmation` }];
+  if (foreign)
+    return [{ code: "account", text: `step "${stepLabel(id)}" requires credentials for account ${target.account}` }];
+  return safe && kinds.has(kind)
+    ? []
+    : [{ code: "step-not-safe", text: `step "${stepLabel(id)}" requires confirmation` }];
 }
 
 function clusterReservations({ meta, inventoryComplete, request }: View): readonly Reservation[] {

@@ -28,6 +28,6 @@ export class MessageAges {
     const expired = this.#expired + (rest ? rest.#expired : 0);
     if (expired === 0) return [];
     const share = `${expired} of ${countText(this.#all + (rest ? rest.#all : 0), "message")}`;
-    return [`a restore would drop ${share} (older than max_age); use ${Flag.liftMaxAge} to keep expired messages`];
+    return [`a restore would drop ${share} (older than max_age). Pass ${Flag.liftMaxAge} to keep expired messages`];
   }
 }

@@ -9,7 +9,11 @@ export const clusterFlags = {
       "cluster ledger file, which records stream state and placement (default: <cluster>.json in " +
       "~/.local/state/relight/clusters)",
   },
-  audit: { name: "--audit", value: "<file>", help: "audit log file (default: next to the cluster ledger)" },
+  audit: {
+    name: "--audit",
+    value: "<file>",
+    help: "audit log file (default: in the same directory as the --ledger file)",
+  },
   preferred: {
     name: "--preferred",
     value: "<server>",
@@ -19,7 +23,10 @@ export const clusterFlags = {
   once: { name: "--once", help: "probe only once, even if problems are found" },
   all: { name: "--all", help: "include healthy servers and streams" },
   explain: { name: "--explain", help: "show the evidence, reason and risk for each step" },
-  noLedger: { name: "--no-ledger", help: "do not read or write the cluster ledger" },
+  noLedger: {
+    name: "--no-ledger",
+    help: "do not read or write the cluster ledger (the record of stream state and placement)",
+  },
   backups: {
     name: "--backups",
     value: "<dir...>",
@@ -53,7 +60,7 @@ export const clusterFlags = {
     otherNames: ["--release"],
     value: "<stream...>",
     type: "streams",
-    help: "accept the loss of data that is not backed up in these streams (ACCOUNT/STREAM or ACCOUNT/*)",
+    help: "continue even if these streams lose messages that are not backed up (ACCOUNT/STREAM or ACCOUNT/*)",
   },
   restore: {
     name: "--restore",

@@ -1,6 +1,7 @@
 import { withUnarchived } from "../../../archive/prove-archive.ts";
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import type { Manifest } from "../../../formats/directory/manifest.ts";
+import { countText } from "../../../text/text.ts";
 import { consumersOf } from "../find-backups.ts";
 import { salvageStream } from "../salvage-stream.ts";
 import { accountOf, type CarriedOut, placeOf, type StepContext, streamOf } from "./step-context.ts";
@@ -17,7 +18,7 @@ export async function backUpFirst(context: StepContext): Promise<CarriedOut> {
     tool: context.tool,
     signal: context.signal,
     onEvent: (event) => {
-      if (event.kind === "progress") context.say(`${event.messages} messages saved`);
+      if (event.kind === "progress") context.say(`saved ${countText(event.messages, "message")}`);
     },
   });
   return made(context, directory, manifest);
@@ -32,7 +33,7 @@ export async function salvage(context: StepContext): Promise<CarriedOut> {
     lastSeq: context.step.arguments.lastSeq,
     tool: context.tool,
     signal: context.signal,
-    onMessages: (messages) => context.say(`${messages} messages saved`),
+    onMessages: (messages) => context.say(`saved ${countText(messages, "message")}`),
   });
   return made(context, directory, manifest);
 }
@@ -41,7 +42,7 @@ function made({ step }: StepContext, path: string, manifest: Manifest): CarriedO
   const { content, times, created } = manifest;
   const { messages, streamLastSequence: lastSeq } = content;
   return {
-    evidence: [`saved and verified ${messages} messages (last sequence ${lastSeq}) in ${path}`],
+    evidence: [`saved and verified ${countText(messages, "message")} (last sequence ${lastSeq}) in ${path}`],
     backups: [
       {
         account: step.target.account,

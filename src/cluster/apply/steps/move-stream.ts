@@ -4,6 +4,7 @@ import { isLed } from "../../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { clockOf } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
+import { stepLabel } from "../../plan/step-label.ts";
 import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
 
 const pauseMs = 500;
@@ -131,7 +132,7 @@ async function untilNothingLacks(context: StepContext, lacking: () => Promise<st
       if (lack !== "" && clock.monotonic() - since > stuckMs) {
         throw new RelightError(
           "STEP_UNVERIFIED",
-          `failed to verify step ${step.id}: no progress for ${Math.round(stuckMs / 1000)} s (${lack})`,
+          `failed to verify step "${stepLabel(step.id)}": no progress for ${Math.round(stuckMs / 1000)} s (${lack})`,
         );
       }
     } else {

@@ -16,6 +16,7 @@ import { canBeReset } from "../../../restore/send/publish/recreate-consumers.ts"
 import type { StreamState } from "../../../source/choose-state.ts";
 import { findLostPositions, type LostPosition, limitToLedger } from "../../plan/lost-positions.ts";
 import { findRestorablePositions } from "../../plan/plan-lost-positions.ts";
+import { stepLabel } from "../../plan/step-label.ts";
 import { positionLossText } from "../../state/consumer-positions.ts";
 import { knownOr } from "../../state/known.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
@@ -28,7 +29,7 @@ export async function restoreConsumers(context: StepContext): Promise<CarriedOut
   const { view, step, snapshots } = context;
   const stream = view.streamsByKey.get(keyOf(context));
   if (!stream || !snapshots) {
-    throw new RelightError("RESTORE_REFUSED", `step ${step.id} requires a writable repository`, {
+    throw new RelightError("RESTORE_REFUSED", `step "${stepLabel(step.id)}" requires a writable repository`, {
       hint: "Rerun the recovery against the current state of the repository.",
     });
   }
@@ -110,7 +111,7 @@ async function chooseUndo(
 
 const notInBackup = (key: string, { name, text, position }: LostPosition): ManualCheck => ({
   step: `ask:consumer:${key} > ${name}`,
-  text: `${text}; no backup contains the consumer's earlier position`,
+  text: `${text}. No backup contains the consumer's earlier position`,
   hint: `Recreate the consumer with opt_start_seq ${position + 1}.`,
 });
 

@@ -22,7 +22,7 @@ import { releaseOrigins } from "../../../restore/swap/keep-at-origins.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
-import { countText, groupDigits } from "../../../text/text.ts";
+import { countText, formatBytes } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/note-done.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
@@ -147,7 +147,8 @@ async function restore(
     onEvent: (event) => {
       if (event.kind === "notice") context.say(event.text);
       if (event.kind === "blocking") context.say("the stream rejects publishes until the merge finishes");
-      if (event.kind === "sending") context.say(`${event.bytes} of ${event.totalBytes} bytes sent`);
+      if (event.kind === "sending")
+        context.say(`uploaded ${formatBytes(event.bytes)} of ${formatBytes(event.totalBytes)}`);
       if (event.kind === "finishing") context.say("waiting for the server to create the stream");
       if (event.kind === "replicating")
         context.say("verified on the leader, waiting for the other replicas to catch up");
@@ -224,7 +225,7 @@ function evidenceOf(result: StreamRestoreResult | undefined, backup: string): re
   const { messages, last_seq } = info.state;
   const exact = outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
   return [
-    `restored ${messages} messages (last sequence ${last_seq}) from ${backup} in ${seconds.toFixed(1)} s`,
+    `restored ${countText(messages, "message")} (last sequence ${last_seq}) from ${backup} in ${seconds.toFixed(1)} s`,
     ...addressLines([result.plan]),
     merge
       ? warningMark + mergedText(merge, messages)
@@ -242,10 +243,10 @@ function mergedText({ renumbered, removedAgain, fromCopies }: MergePlan, message
   const left = removedAgain.reduce((sum, one) => sum + one.messages, 0);
   return [
     `merged the backup with newer data (${countText(messages, "message")} in total)`,
-    ...fromCopies.map((one) => `${groupDigits(one.messages)} recovered from ${one.stream}`),
-    ...(renumbered ? [`${countText(renumbered.messages, "newer message")} renumbered`] : []),
-    ...(left > 0 ? [`${countText(left, "old message")} dropped due to stream limits`] : []),
-  ].join("; ");
+    ...fromCopies.map((one) => `Recovered ${countText(one.messages, "message")} from ${one.stream}`),
+    ...(renumbered ? [`Renumbered ${countText(renumbered.messages, "newer message")}`] : []),
+    ...(left > 0 ? [`Stream limits removed ${countText(left, "old message")}`] : []),
+  ].join(". ");
 }
 
 /**
