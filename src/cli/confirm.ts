@@ -7,7 +7,7 @@ import { Flag } from "../hints/flag.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import { countText, readableTimes, timeText } from "../text/text.ts";
 import { printMessage, releaseText } from "./output/print-text.ts";
-import { targetOf } from "./output/step-names.ts";
+import { stepName } from "./output/step-names.ts";
 
 /** The question names this many streams; the plan has all. */
 const shownStreams = 12;
@@ -21,7 +21,7 @@ export function confirmStep(step: PlanStep, signal: AbortSignal): Promise<boolea
   const evidence = step.evidence.slice(0, shownEvidence).map((text) => `     Found: ${readableTimes(text)}`);
   const lines = [
     "",
-    `${step.kind} ${targetOf(step)}`,
+    stepName(step),
     `     Why:   ${step.why}`,
     `     Risk:  ${step.risk}`,
     `     Undo:  ${step.undo ?? "not possible"}`,
