@@ -26,7 +26,7 @@ describe("account restore --update-streams", () => {
 
       const planned = await restore("--dry-run");
       assert.equal(planned.code, 0, planned.stderr);
-      assert.match(planned.stdout, /max_msgs 10 deletes 40 of 50 messages/);
+      assert.match(planned.stdout, /setting max_msgs to 10 deletes 40 of 50 messages/);
       const refused = await restore();
       assert.equal(refused.code, 3);
       assert.match(refused.stderr, /deletes 40 of 50 messages.*\n.*--yes/);

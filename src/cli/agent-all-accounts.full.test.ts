@@ -179,7 +179,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     };
     assert.match(
       await check("SHOP/ORDERS"),
-      /stream names: all names and patterns match a stream\n.*1 stream excluded\n/,
+      /stream names: every configured name and pattern matches a stream\n.*1 stream excluded\n/,
     );
     assert.match(await check("SHOP/ORDRES"), /no stream matches SHOP\/ORDRES; did you mean SHOP\/ORDERS\?/);
   });

@@ -19,14 +19,17 @@ describe("relight agent --check", () => {
     const account = `server: ${server.server.url}`;
     const good = await check(account, "repository: repository");
     assert.equal(good.code, 0, good.stdout + good.stderr);
-    assert.match(good.stdout, /1 of 1 stream in account \S+ will be backed up/);
+    assert.match(good.stdout, /will back up 1 stream in account \S+/);
     assert.match(good.stdout, /^NOTE +alarms: /m);
-    assert.match(good.stdout, /backup: every 5 minutes\n.*retention: every day; keeps all backups for 2 days/s);
+    assert.match(
+      good.stdout,
+      /backup: runs every 5 minutes\n.*retention: runs every day and keeps all backups for 2 days/s,
+    );
     const nothing = await check(account, "repository: elsewhere", "streams: ORDRES");
     assert.equal(nothing.code, 3, nothing.stdout);
     assert.match(
       nothing.stdout,
-      /FAILED {2}repository: no repository found at .*elsewhere.*no streams to back up in account \S+ \(found 1 stream\)/s,
+      /FAILED {2}repository: no repository found at .*elsewhere.*excludes every stream in account \S+ \(1 stream\)/s,
     );
     const copies = (place: string): readonly string[] => [`copies: {offsite: {repository: ${place}}}`];
     const same = await check(account, "repository: repository", ...copies("repository"));
@@ -72,7 +75,7 @@ describe("relight agent --check", () => {
     assert.match(all.stdout, /FAILED {2}\S+: the user lacks permission to publish to "\$JS.API.CONSUMER.LIST.SECRET"/);
     const some = await check("exclude: SECRET");
     assert.deepEqual([all.code, some.code], [3, 0], some.stdout);
-    assert.match(some.stdout, /1 of 2 streams in account \S+ will be backed up/);
+    assert.match(some.stdout, /will back up 1 of 2 streams in account \S+/);
   });
 
   it("has a help that does not start it", async () => {

@@ -111,7 +111,7 @@ it("relight agent --check refuses redirects and addresses that are gone, passes 
     "FAILED",
     "FAILED",
   ]);
-  assert.match(stdout, /to\s+test\s+delivery,\s+run\s+`?relight\s+agent\s+test-alarm/);
+  assert.match(stdout, /To\s+test\s+delivery,\s+run\s+`?relight\s+agent\s+test-alarm/);
   assert.deepEqual(
     hooks.calls.map(({ method, path, body }) => `${method} ${path} ${body}`),
     ["POST /good/api/v2/alerts []", "OPTIONS /good "],

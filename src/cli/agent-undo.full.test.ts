@@ -56,7 +56,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
     saved: [],
   };
   await writeMergeNotes(repository, [note]);
-  await followHint(/an undo or merge started at .* did not finish/);
+  await followHint(/an undo or merge that started at .* did not finish/);
   await story.publish("ORDERS", 1);
   await isBackedUp(2_031);
   assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 3, JSON.stringify(agent.lines));

@@ -60,7 +60,7 @@ describe("relight backup --all-accounts", () => {
       const cutOff = await relight(3, "backup", site.flags);
       assert.match(
         cutOff.stdout,
-        /^FAILED +APP@leaf: 1 stream not backed up \(TILL\): JetStream domain leaf did not respond/m,
+        /^FAILED +APP@leaf: failed to back up 1 stream \(TILL\)\. Cause: JetStream domain leaf did not respond/m,
       );
       await site.servers[1]?.kill();
       const { stdout } = await relight(3, "backup", site.flags);
@@ -223,7 +223,7 @@ describe("relight backup --all-accounts", () => {
     const flags = ["--all-accounts", "-s", server.url, "--system-user", "sys", "--system-password", "p"];
     const given = [...flags, "--user", "A", "--password", "p", "--account-context", context];
     const { stdout } = await relight(3, "backup", given);
-    assert.match(stdout, /^FAILED +C: 1 stream not backed up \(S\): none of the specified users/m);
+    assert.match(stdout, /^FAILED +C: failed to back up 1 stream \(S\)\. Cause: none of the specified users/m);
     assert.match(stdout, /2 streams in 2 accounts/);
     const wrong = await relight(3, "backup", given, "--credentials-command", `echo '{"user":"A","password":"p"}' #`);
     assert.match(wrong.stdout, /^FAILED +C: .*belong to a different account \(A\)/m);

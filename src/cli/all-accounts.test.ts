@@ -15,7 +15,7 @@ it("backs up all accounts, names the one that it cannot open, and undoes a loss 
   const relight = await commandsIn(site);
   const { stdout } = await relight(3, "backup", site.flags);
   assert.match(stdout, /^ok +SHOP\/ORDERS: 3 messages$/m);
-  assert.match(stdout, /^FAILED +SHUT: 1 stream not backed up \(X\): no signing key /m);
+  assert.match(stdout, /^FAILED +SHUT: failed to back up 1 stream \(X\)\. Cause: no signing key /m);
   assert.doesNotMatch(stdout, /A[A-Z2-7]{55}/);
   assert.equal((await relight(0, "show", "latest", "--account-jwt", "SHUT")).stdout, `${site.account("SHUT").jwt}\n`);
 

@@ -40,7 +40,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);
     s3.amazon.lifecycle = lifecycleRule("");
     s3.amazon.denied.add("s3:GetLifecycleConfiguration");
-    const rule = /lifecycle rule "tidy up" expires objects by age/;
+    const rule = /lifecycle rule "tidy up" deletes old objects/;
     assert.match((await story.run(0, "init --no-encryption")).stderr, new RegExp(`^warning: ${rule.source}`));
     const copy = `s3://${s3.bucket}/copy`;
     await story.run(0, `init --no-encryption -r ${copy} --s3-endpoint ${s3.endpoint}`);
@@ -94,7 +94,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     s3.amazon.lifecycle = lifecycleRule("");
     s3.objects.delete("nats/config");
     for (const { output } of [await story.run(10, "status"), await story.run(10, setup)]) {
-      assert.match(output, /still contains snapshots, .* the config file is missing.*"tidy up"/);
+      assert.match(output, /"config" file is missing, .* still in the repository.*"tidy up"/);
       assert.doesNotMatch(output, /relight init/);
     }
   });
@@ -112,7 +112,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await story.run(14, "restore latest ORDERS --as BACK --salvage");
 
     // No verification has told this backup.
-    assert.match((await story.run(0, "backup")).stderr, /1 pack in an archive storage tier/);
+    assert.match((await story.run(0, "backup")).stderr, /1 pack in archive storage/);
     await story.restores();
     const { output } = await story.run(14, "verify");
     assert.match(output, new RegExp(`^ARCHIVED .*\n +used by \\S+ORDERS\n +in snapshot ${first?.id}$`, "m"));

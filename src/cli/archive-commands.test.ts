@@ -71,9 +71,9 @@ describe("relight archive", () => {
     }
     const text = (await run("info", at("v1"))).stdout;
     assert.match(text, /Format: v1\n/);
-    assert.match(text, /\n +7-8: 2 sequences, deleted, purged or acknowledged\n/);
-    assert.match(text, /\nAll Gaps:\n\n +8: deleted, purged or acknowledged\n/);
-    assert.match((await run("info", at("consumed"))).stdout, /Consumers:\n\n +\w+: delivered up to/);
+    assert.match(text, /\n +Sequences 7-8: 2 messages deleted, purged or acknowledged\n/);
+    assert.match(text, /\nAll Gaps:\n\n +8 messages: deleted, purged or acknowledged\n/);
+    assert.match((await run("info", at("consumed"))).stdout, /Consumers:\n\n +\w+: last delivered sequence/);
   });
 
   it("verify: sound ones pass, damaged ones are named with the place, exit code 13", async () => {
@@ -88,7 +88,7 @@ describe("relight archive", () => {
     assert.match(JSON.stringify(lines[0]?.findings), /at offset \d+ of the compressed data/);
     assert.match(
       (await run("verify", at("damaged"))).stdout,
-      /✗ MIXED: damaged\n {2}✗ .*\n {2}still readable: \d+ messages?, .*\n {2}• lost: /,
+      /✗ MIXED: damaged\n {2}✗ .*\n {2}still readable: \d+ messages?, .*\n {2}• .*(?<!no messages )(?:was|were) lost/,
     );
     const whole = await json("archive-verify", "verify", home);
     assert.deepEqual([whole.code, whole.lines.length], [13, 6]);
@@ -315,7 +315,7 @@ describe("relight archive", () => {
       const { code, lines } = await json(schema, ...args, "--salvage");
       const [summary] = lines as [Json];
       assert.deepEqual([code, summary.exit_code, summary.ok], [3, 3, true]);
-      assert.match(JSON.stringify(summary.notes), /salvaged: lost: /);
+      assert.match(JSON.stringify(summary.notes), /salvage: [^"]*(?<!no messages )(?:was|were) lost/);
       assert.ok((summary.salvage as { damages: unknown[] }).damages.length > 0);
     }
     rmSync(at("cut"), { recursive: true });

@@ -140,7 +140,7 @@ describe("relight archive with paths other than a backup's directory", () => {
     const cut = await run("edit", at("v1"), "--before", time, "--dry-run");
     const range = `sequences ${kept[0]?.sequence} to ${kept.at(-1)?.sequence}`;
     assert.ok(cut.stdout.includes(range), `${cut.stdout} has not ${range}`);
-    assert.match(cut.stdout, /; the stream's last sequence is \d+\n/);
+    assert.match(cut.stdout, /\. The stream's last sequence is \d+\n/);
   });
 
   it("extract puts every stream of an account's backup into a store; one that fails does not stop the others", async () => {

@@ -143,7 +143,7 @@ describe("a cluster of several accounts", () => {
     await scene.kill("n4");
     const first = await scene.onCluster("apply", "APP", "--gone", "n4", ...repository, "--yes");
     assert.equal(first.code, 3, first.stderr + first.stdout);
-    assert.match(first.stdout, /skipped \S*SHOP\/ORDERS: no credentials for account SHOP/);
+    assert.match(first.stdout, /SHOP\/ORDERS" was skipped because there are no credentials for account SHOP/);
     assert.deepEqual(await scene.found("APP"), [10, "APP"]);
     rmSync(scene.at("ledger.json"));
     const second = await scene.onCluster("apply", "SHOP", "--gone", "n4", ...repository, "--yes");
@@ -176,7 +176,7 @@ describe("a cluster of several accounts", () => {
       const blind = await scene.onCluster("plan", "APP", "--explain", "--gone", "n4", ...first);
       assert.equal(blind.code, 3, blind.stderr);
       assert.match(blind.stdout, /the streams of account SHOP could not be listed, .*\[inventory-unseen\]/);
-      assert.match(blind.stdout, /--account-context <name> +add another account/);
+      assert.match(blind.stdout, /--account-context <name> +connect to another account/);
 
       const both = await scene.onCluster("apply", "APP", ...all, "--gone", "n4", ...first, "--yes", "--json");
       assert.equal(both.code, 0, both.stderr + both.stdout);
@@ -196,7 +196,7 @@ describe("a cluster of several accounts", () => {
       await scene.kill("n3");
       const one = await scene.onCluster("apply", "APP", "--gone", "n3", "--release", "SHOP/*", ...second, "--yes");
       assert.equal(one.code, 3, one.stderr + one.stdout);
-      assert.match(one.stdout, /skipped \S*SHOP\/ORDERS: no credentials for account SHOP/);
+      assert.match(one.stdout, /SHOP\/ORDERS" was skipped because there are no credentials for account SHOP/);
       assert.match(
         one.stdout,
         /^Next: relight --timeout 4s cluster apply --context APP .* --account-context <context of account SHOP>$/m,

@@ -72,7 +72,7 @@ describe("relight cluster apply", () => {
     // Only one recovery can run at a time.
     const [healthy = assert.fail(), locked = assert.fail()] = two.sort((a, b) => (a.code ?? 0) - (b.code ?? 0));
     assert.equal(locked.code, 11, locked.stderr);
-    assert.match(locked.stderr, /recovery.* is locked by another Relight process \(PID \d+\)/);
+    assert.match(locked.stderr, /another Relight process \(PID \d+\) is using .*recovery/);
     assert.equal(healthy.code, 0, healthy.stderr + healthy.stdout);
     assert.deepEqual([scene.outcome(healthy).status, scene.outcome(healthy).steps], ["whole", []]);
 
@@ -88,7 +88,7 @@ describe("relight cluster apply", () => {
     assert.equal(blocked.code, 3, blocked.stderr + blocked.stdout);
     assert.match(
       blocked.stdout,
-      /all replicas would be lost\. APP\/ONE.*\nShow the remaining steps: relight cluster plan --gone n\d --system-user/s,
+      /all replicas would be lost, and .*APP\/ONE.*\nShow the remaining steps: relight cluster plan --gone n\d --system-user/s,
     );
     assert.match(blocked.stdout, /^INCOMPLETE {2}No steps were completed\. /m);
     assert.deepEqual(await scene.members(), ["n1", "n2", "n3", "n4"]);

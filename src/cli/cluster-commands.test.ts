@@ -75,7 +75,7 @@ describe("relight cluster", () => {
     const { code, stdout } = await doctor(...asSystem, "--once");
     assert.equal(code, 0, stdout);
     assert.match(stdout, /^INFO D1: .*a single replica[^\n]*\n {4}APP > ONE\n {2}Hint: /m);
-    assert.match(stdout, /^Skipped \(requires two probes\): D9 /m);
+    assert.match(stdout, /^Skipped \d+ checks? \(requires two probes\):\n {2}.*\(D9\)/m);
     const blind = await doctor("--once", "--json");
     assert.equal(blind.code, 0);
     const document = JSON.parse(blind.stdout) as { readonly findings: readonly { readonly id: string }[] };

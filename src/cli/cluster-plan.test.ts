@@ -113,7 +113,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       assert.doesNotMatch(none.stdout, /^Cluster ledger:/m);
       // Without the system account nothing can be planned.
       assert.equal(blind.code, 3, blind.stderr);
-      assert.match(blind.stdout, /^HOLD {2}It is not safe to make changes: the servers could not be queried/);
+      assert.match(blind.stdout, /^HOLD {2}It is not safe to make changes\. Reason: the servers could not be queried/);
     });
 
     it("uses what earlier commands remembered", async () => {
@@ -172,7 +172,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
 
       assert.equal(spare.code, 3);
       // On a busy machine the meta group may still be at work, and waiting for it comes first.
-      assert.match(spare.stdout, /^[12]\. READY {2}add-node .* \(manual\)$/m);
+      assert.match(spare.stdout, /^[12]\. READY {2}add server capacity \(manual\)$/m);
       assert.match(spare.stdout, /--without-spare/);
 
       assert.equal(uncovered.code, 3);
@@ -200,7 +200,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       assert.match(cut.stdout, /^Action required:\n {2}step \d+, peer-remove /m);
       assert.match(
         cut.stdout,
-        /--backups <dir> +restore from a backup directory\n +--allow-loss ACCOUNT\/STREAM +accept the data loss/,
+        /--backups <dir> +use the backups in this directory\n +--allow-loss ACCOUNT\/STREAM +continue even if this stream loses messages/,
       );
     });
   });

@@ -47,7 +47,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     assert.equal(code, 3, stderr + stdout);
     assert.match(
       stdout,
-      /^ok {7}APP > ORDERS, 2,500 messages \(sequences 1 to 2,500\) read in [\d.]+ s: messages match on all 3 replicas$/m,
+      /^ok {7}APP > ORDERS: messages match on all 3 replicas\. Read 2,500 messages \(sequences 1 to 2,500\) in [\d.]+ s\.$/m,
     );
     assert.match(stdout, /^\? {8}APP > ONE: skipped, .*relight stream backup <stream> <dir>/m);
     assert.match(stdout, /^1 stream not verified, 1 stream verified\.$/m);

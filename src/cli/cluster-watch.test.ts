@@ -41,7 +41,7 @@ describe("relight cluster watch", () => {
     const blocked = await bare.line("proposal", ({ plan }) => plan?.outlook === "blocked");
     const reasons = blocked.unasked?.reasons ?? [];
     assert.ok(
-      reasons.some(({ code, text }) => code === "person" && /APP\/ONE: no verified backup/.test(text)),
+      reasons.some(({ code, text }) => code === "person" && /APP\/ONE has no verified backup/.test(text)),
       JSON.stringify(reasons),
     );
 

@@ -58,7 +58,7 @@ describe("commands with RELIGHT_CONFIG", () => {
     assert.equal(unclear.code, 2);
     assert.match(unclear.stderr, /Specify the account: APP\/ORDERS or SHOP\/ORDERS/);
     const foreign = await run("one.yaml", "relight undo SHOP/ORDERS --yes --json", { SECRET: "secret" });
-    assert.match(JSON.stringify(summaryOf(foreign)), /credentials for account APP, but not for SHOP/);
+    assert.match(JSON.stringify(summaryOf(foreign)), /no credentials for account SHOP \(only for APP\)/);
 
     await sessions.SHOP.api.deleteStream("ONLY_SHOP");
     const undone = await run("both.yaml", "relight undo SHOP/ORDERS --yes && relight undo ONLY_SHOP --yes");
@@ -73,7 +73,7 @@ describe("commands with RELIGHT_CONFIG", () => {
     writeFileSync(join(home, "relight", "relight.yaml"), own);
     const said = async (...words: string[]): Promise<string> =>
       (await runRelight(home, ["cluster", "plan", ...words])).stderr;
-    assert.match(await said(), /using \S+relight.yaml for: repository \S+backups/);
+    assert.match(await said(), /using settings from \S+relight.yaml \(repository \S+backups/);
     assert.doesNotMatch(await said("--context", join(home, "SHOP.json")), /relight.yaml/);
     assert.match(await said("--system-context", join(home, "SHOP.json")), /relight.yaml/);
     const [port] = await freePorts(1);
@@ -118,6 +118,6 @@ it("--all-accounts refuses a user on other servers than those of the system acco
     ]);
   const mixed = await backUp("two.json");
   assert.notEqual(mixed.code, 0);
-  assert.match(mixed.stdout + mixed.stderr, /server one, which is not visible to the system account on two/);
+  assert.match(mixed.stdout + mixed.stderr, /system account \(connected to two\) cannot see server one/);
   assert.match((await backUp("one.json")).stdout, /ORDERS/);
 });

@@ -83,7 +83,7 @@ describe("following in trouble", () => {
       /Cause: .*(expired|connection|answered|did not report an account name)/i,
     );
     const stopped = await agent.stop();
-    assert.match(stopped.stdout, /failed to back up the latest changes to [^"]*\/S: [^"]*expired/i);
+    assert.match(stopped.stdout, /failed to back up the latest changes to [^"]*\/S\. Cause: [^"]*expired/i);
     assert.equal(stopped.code, 3);
 
     creds("brief");
@@ -110,7 +110,7 @@ describe("following in trouble", () => {
     const [ack] = await eventually(() => publishAll(nc, [{ subject: "GOOD" }]));
     await nc.close();
     const { code, stderr } = await follower.stop();
-    assert.match(stderr, /relight: failed to back up the latest changes to [^ ]*\/SINGLE: /);
+    assert.match(stderr, /relight: failed to back up the latest changes to [^ ]*\/SINGLE\. Cause: /);
     assert.deepEqual([code, (await stateOf(repository, "GOOD")).entry.lastSequence], [3, ack?.seq]);
   });
 
@@ -195,7 +195,7 @@ describe("following in trouble", () => {
       await publishAll(nc, [{ subject: "S" }, { subject: "LAST" }]);
       const { code, stdout, stderr } = await follower.stop();
       // The end has a time limit. A slow machine may not get to LAST, and must then say so.
-      const lacks = /failed to back up the latest changes to \$G\/BIG( and \$G\/LAST)?: /.exec(stdout + stderr);
+      const lacks = /failed to back up the latest changes to \$G\/BIG( and \$G\/LAST)?\. Cause: /.exec(stdout + stderr);
       assert.ok(lacks, stdout + stderr);
       assert.equal(code, 3);
       await has("S", 23);

@@ -60,7 +60,7 @@ describe("relight backup --follow", () => {
     }
     await has("KV_B", 4);
     assert.match(await relight("cat", "latest", "KV_B", "k", "--at", moments[1] ?? ""), /^two"[^\n]*\n$/);
-    assert.match(await relight("find", "KV_B"), /\bone\b.*not in a snapshot.*\bfour\b/s);
+    assert.match(await relight("find", "KV_B"), /\bone\b.*not in any snapshot.*\bfour\b/s);
     assert.match(await relight("snapshots"), /^Continuous backup: .* to /m);
     assert.match(await relight("stats"), /Continuous Backup.* in \d+ objects/);
     assert.doesNotMatch(await undo("KV_B", "--to", moments[2] ?? ""), /warning|not backed up|missing from both/);
@@ -98,7 +98,9 @@ describe("relight backup --follow", () => {
         await eventually(() => assert.match(said, /S is polled/));
         isDown = true;
         await story.nc.request("S", "one", { timeout: 60_000 });
-        await eventually(() => assert.match(said, /problem with the store: no write to .* has succeeded since/));
+        await eventually(() =>
+          assert.match(said, /writing to the repository failed: no write to .* has succeeded since/),
+        );
       }
       await eventually(() => assert.ok(refused.some((key) => !key.includes("logs/"))));
       const began = performance.now();
@@ -106,7 +108,7 @@ describe("relight backup --follow", () => {
       const { code, stderr } = await ended;
       assert.ok(performance.now() - began < 60_000, "it has waited for the store");
       assert.equal(code, isFirst ? 130 : 14);
-      assert.match(stderr, isFirst ? /cancelled/ : /relight: .* the latest changes to \$G\/S are not backed up\n/);
+      assert.match(stderr, isFirst ? /cancelled/ : /relight: .* The latest changes to \$G\/S are not backed up\n/);
     });
   }
 
@@ -133,7 +135,7 @@ describe("relight backup --follow", () => {
       await eventually(() =>
         assert.ok(s3.requests.slice(before).some(({ key, query }) => (query.get("prefix") ?? key).includes("leases/"))),
       );
-      assert.match((await agent.stop()).stdout, /"following: .* the latest changes to \$G\/S are not backed up"/);
+      assert.match((await agent.stop()).stdout, /"following: .* The latest changes to \$G\/S are not backed up"/);
     },
   );
 

@@ -76,7 +76,7 @@ describe("an archive with very many keys, and a consumer that waits for all of t
       assert.equal(table.length, keys + 2);
       assert.match(table.at(-1) ?? "", /^key99999 +99999 /);
       const info = await withLittleHeap(...relight, "archive", "info", path);
-      assert.match(info, /Subjects: 300,000\n[\s\S]*acknowledged up to 0, 300,000 unacknowledged/);
+      assert.match(info, /Subjects: 300,000\n[\s\S]*ack floor 0, 300,000 unacknowledged/);
 
       // In a backup, a worker does this, whose heap has a limit of its own.
       const program = `

@@ -26,7 +26,7 @@ describe("a repository whose key is lost", () => {
     await relight(0, "init", ...place, "--recipient", String(own), "--recipient", String(safe));
     await relight(0, "backup", ...place, ...identity(0), "-s", story.server.url);
     assert.match(await relight(12, "snapshots", ...place), /requires an age key\n.*--identity/);
-    assert.match(await relight(12, "snapshots", ...place, ...identity(2)), /a different age key is required/);
+    assert.match(await relight(12, "snapshots", ...place, ...identity(2)), /wrong age key for /);
     await relight(0, "restore", "latest", "ORDERS", "--as", "COPY", ...place, ...identity(1), "-s", story.server.url);
     assert.equal((await story.session.api.streamInfo("COPY")).state.messages, 64);
   });

@@ -74,7 +74,7 @@ describe("a cluster without a meta leader", () => {
       const plain = await backup(survivorUrl);
       assert.equal(plain.code, 3, plain.stdout + plain.stderr);
       assert.match(plain.stdout, /cannot list streams \(no meta leader\)/);
-      assert.match(plain.stdout, /FAILED {2}REMOTE.*\n(?:.*\n)*NOTE {4}ORDERS: consumers did not respond.*: audit/);
+      assert.match(plain.stdout, /FAILED {2}REMOTE.*\n(?:.*\n)*NOTE {4}ORDERS: consumer audit did not respond/);
       const expected = { ORDERS: "7 audit ship", JOBS: "7", REMOTE: "5", REPLICATED: "5" };
       assert.deepEqual(await latestBackups(), expected);
 

@@ -112,7 +112,7 @@ describe("RP-41: what is not exact at a time between two backups", () => {
     const [outcomes, warnings] = await restore(at, { ifExists: "side-by-side" });
     assert.equal(outcomes, "busy behind,idle behind");
     assert.match(warnings, purged);
-    assert.match(warnings, /"busy" uses its position from .*\(ack floor 0\).*the ack floor in the next backup is 50/);
+    assert.match(warnings, /"busy" uses its position from .*\(ack floor 0\).*The ack floor in the next backup is 50/);
     assert.match(warnings, /"young" is missing/);
     const cut = { select: { lastSequence: 30 } };
     assert.equal(

@@ -33,7 +33,7 @@ describe("relight setup", () => {
     await using agent = new AgentProcess(story.directory, story.path("agent.yaml"), [...settings, ...more]);
     await agent.says("verification");
     await agent.stop();
-    assert.match(await setUp("new"), /NOTE +retention: this repository was previously used by an agent/);
+    assert.match(await setUp("new"), /NOTE +retention: .*the agent that previously used this repository/);
   });
 
   it("leads to a proven backup and a test alarm, and then commands need no flags", async () => {
@@ -127,7 +127,7 @@ describe("relight setup", () => {
       assert.equal(later.code, 0);
       assert.match(
         later.stdout,
-        /differ between the service and this shell: TEAM.*Only the systemd service reads .* set these variables: .*TEAM.*PAGER_KEY/s,
+        /differ between the service and this shell: TEAM.*apply only to the systemd service.* set these variables: .*TEAM.*PAGER_KEY/s,
       );
     }
     assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");

@@ -32,13 +32,16 @@ describe("a plan as text", () => {
       backups: [backup("ONE", 500, { settings: one })],
       ledger: rememberingServer("n3", 25_000, null),
     });
-    assert.match(text, /^1\. READY {2}add-node .*\(manual\)$/m);
-    assert.match(text, /^READY {2}5 steps\. Step 2 is ready to run\. 1 of 5 steps requires manual action\.$/m);
+    assert.match(text, /^1\. READY {2}add server capacity \(manual\)$/m);
+    assert.match(
+      text,
+      /^READY {2}The plan has 5 steps\. Step 2 is ready to run\. 1 of 5 steps requires manual action\.$/m,
+    );
   });
 
   it("names --without-spare only when fewer replicas are acceptable", () => {
     const dead: Situation = { servers: ["n1", "n2", "!n3"], offline: ["n3"], words: { gone: ["n3"] } };
-    assert.match(rendered({ ...dead, streams: [shortOfN3()] }), /--without-spare +accept fewer replicas/);
+    assert.match(rendered({ ...dead, streams: [shortOfN3()] }), /--without-spare +continue with fewer replicas/);
     // A stream that was scaled down to save it must get its replicas back, so it needs the servers.
     const scaled = rendered({
       version: "2.10.27",
@@ -46,8 +49,8 @@ describe("a plan as text", () => {
       streams: [replicated("ORDERS", ["+n1"], "n1")],
       memory: [remembered("ORDERS", ["n1"], { scaledFrom: 3 })],
     });
-    assert.match(scaled, /add-node/);
-    assert.doesNotMatch(scaled, /without-spare|accept fewer/);
+    assert.match(scaled, /add server capacity/);
+    assert.doesNotMatch(scaled, /without-spare|continue with fewer/);
   });
 
   it("shows a few of many steps that differ only in their stream, and counts the others", () => {
@@ -60,7 +63,7 @@ describe("a plan as text", () => {
     };
     const covered = rendered({ ...lost, backups: names.map((name) => backup(name)) });
     const of = (kind: string): number => covered.match(new RegExp(`^\\d+\\. [A-Z]+ +${kind}`, "gm"))?.length ?? 0;
-    assert.deepEqual(["peer-remove", "delete-stub", "restore"].map(of), [1, 2, 2]);
+    assert.deepEqual(["peer-remove", "delete leftover", "restore"].map(of), [1, 2, 2]);
     assert.match(covered, / {3}\.\.\. and 28 similar steps: restore APP\/S12, APP\/S13, .* and 23 more \(see --json\)/);
     const uncovered = rendered(lost);
     assert.match(uncovered, /Blocked: +and 24 more \(see --json\)/);

@@ -8,12 +8,12 @@ const none = packs(0);
 const trimmed = { freed: none, pending: packs(2), locked: none, deferred: none, writtenBytes: 0 };
 const result = { kept: packs(5), deleted: none, noted: none, locked: none, renewedLocks: 0, trimmed };
 
-it("reports one total for the space that a later prune will free", () => {
+it("reports one total for the space that a later prune Prune again .* to free", () => {
   const onlyShared = renderPruneResult(result);
   assert.doesNotMatch(onlyShared, /Pending deletion: 0/);
-  assert.match(onlyShared, /will free 2\.00 KiB/);
-  assert.match(renderPruneResult({ ...result, noted: packs(1) }), /will free 3\.00 KiB/);
-  assert.doesNotMatch(renderPruneResult({ ...result, trimmed: undefined }), /will free/);
+  assert.match(onlyShared, /Prune again .* to free 2\.00 KiB/);
+  assert.match(renderPruneResult({ ...result, noted: packs(1) }), /Prune again .* to free 3\.00 KiB/);
+  assert.doesNotMatch(renderPruneResult({ ...result, trimmed: undefined }), /Prune again/);
 });
 
 it("does not report a deletion in a dry run", () => {

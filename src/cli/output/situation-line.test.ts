@@ -49,21 +49,21 @@ describe("the situation in one line", () => {
     const silent = { servers: withSpare, streams: [shortOfN3()], ledger: rememberingServer("n3", 25_000, null) };
     assert.match(
       lineOf(silent) ?? "",
-      /^n3 is down: 1 stream is under-replicated\. Relight would wait for n3 until \d\d:\d\d UTC\. No stored messages will be lost by waiting\.$/,
+      /^n3 is down: 1 stream is degraded\. Relight would wait for n3 until \d\d:\d\d UTC\. No stored messages will be lost by waiting\.$/,
     );
   });
 
   it("names the steps when backups have everything", () => {
     assert.equal(
       lineOf({ ...lost, backups: [backup("ONE")] }, true),
-      "n3 is down: 1 stream is missing, 1 is under-replicated. Relight will remove n3 and restore 1 stream from backup. The backups contain all known messages.",
+      "n3 is down: 1 stream is unavailable and 1 is degraded. Relight will remove n3 and restore 1 stream from backup. The backups contain all known messages.",
     );
   });
 
   it("names what is lost without a backup, with an old one, and after --allow-loss", () => {
-    assert.match(lineOf(lost) ?? "", /Unrecoverable without a backup or the original disks: APP\/ONE\.$/);
+    assert.match(lineOf(lost) ?? "", /APP\/ONE cannot be recovered without a backup or the original disks\.$/);
     const words = { gone: ["n3"], released: ["APP/ONE"] };
-    assert.match(lineOf({ ...lost, words }) ?? "", /Permanently lost \(loss accepted\): APP\/ONE\.$/);
+    assert.match(lineOf({ ...lost, words }) ?? "", /You accepted the permanent loss of APP\/ONE\.$/);
     assert.match(
       lineOf({ ...lost, words, backups: [backup("ONE", 400)] }) ?? "",
       /The backups do not contain the newest messages of APP\/ONE\.$/,
@@ -83,7 +83,7 @@ describe("the situation in one line", () => {
     const removed = { ...lost, servers: ["n1", "n2"], streams: [unanswered("ONE")], words: { released: ["APP/ONE"] } };
     assert.match(
       lineOf({ ...removed, ledger: rememberingServer("n3", 90_000, 60_000) }) ?? "",
-      /would delete 1 lost stream\. Permanently lost \(loss accepted\): APP\/ONE\.$/,
+      /would delete 1 lost stream\. You accepted the permanent loss of APP\/ONE\.$/,
     );
   });
 
