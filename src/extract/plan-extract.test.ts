@@ -249,6 +249,6 @@ describe("the plan of an extraction", () => {
     assert.match(notes, /4 messages with a TTL/);
     assert.match(notes, /up to 3 acknowledged messages will be removed/);
     assert.match(notes, /resume copying from its origin streams/);
-    assert.match(notes, /Start the server after 2026-11-24T00:01:30/);
+    assert.match(notes, /Start the server after 2026-11-24 00:01:30 UTC/);
   });
 });

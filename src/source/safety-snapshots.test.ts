@@ -138,7 +138,7 @@ describe("RP-97: a safety snapshot", () => {
     const warnings = async (): Promise<string> =>
       String((await statesOf(scene.repository, { snapshot: "latest" })).get("$G/UNDONE")?.warnings ?? "");
     assert.equal(await count(scene), 30);
-    assert.match(await warnings(), /predates the undo or merge of .* --if-exists merge to include them/);
+    assert.match(await warnings(), /taken before the undo or merge at .* To include them, pass --if-exists merge/);
     await scene.session.api.deleteStream(scene.name);
     mergeOf(await scene.mergeLatest());
     assert.deepEqual(await scene.texts(), texts);

@@ -53,7 +53,7 @@ describe("a follower after an outage of the store", () => {
 
       s3.fault = ({ method }) => (method === "PUT" ? "busy" : undefined);
       for (let round = 0; round < rounds; round++) await publish(randomBytes(bytes));
-      await eventually(() => assert.match(said, /problem with the store/));
+      await eventually(() => assert.match(said, /writing to the repository failed/));
       s3.fault = () => undefined;
       const began = performance.now();
       await has(1 + rounds);

@@ -99,7 +99,7 @@ describe("a followed pipeline", () => {
     await eventually(async () => assert.equal((await stateOf(story.repository, "JOBS")).entry.lastSequence, 5));
     const [jobs] = repositorySources(story.repository, [await stateOf(story.repository, "JOBS")]);
     assert.deepEqual((await jobs?.describe())?.warnings?.slice(0, 1), [
-      "2 messages will be requeued (sequences 2 to 3): processing results from the last few seconds may not be backed up",
+      "2 messages will be requeued (sequences 2 to 3). Processing results from the last few seconds may not be backed up",
     ]);
     assert.deepEqual(await countRedeliveries(), [3, 4]);
   });

@@ -127,8 +127,8 @@ describe("the purge of a queue, with its audit event", () => {
     await recordAuditEvents(story.repository, [{ ...(await purge(story, "JOBS.3")), subjects: ["JOBS.3"] }]);
     assert.deepEqual(await lossCodes(story), ["messages-lost"]);
     const output = (await undo(story)).replace(/\s+/g, " ");
-    assert.match(output, /2 messages removed from "JOBS.3"\. Purged messages not in any backup: up to 2/);
-    assert.match(output, /Unrecoverable: JOBS: up to 2 messages/);
+    assert.match(output, /2 messages removed from "JOBS.3"\. Up to 2 of the purged messages are not in any backup/);
+    assert.match(output, /Unrecoverable: JOBS: lost up to 2 messages/);
     assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 12 + 2);
     assert.deepEqual((await story.backUp()).losses, []);
   });

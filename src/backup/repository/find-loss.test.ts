@@ -56,7 +56,7 @@ describe("a stream that has fewer messages than at its last backup", () => {
     const [loss] = (await story.backUp()).snapshot.unexpected;
     assert.equal(
       loss?.text,
-      "the stream lost 10 of 70 messages since the last backup (not explained by stream limits)",
+      "the stream lost 10 of 70 messages since the last backup. Its limits do not explain the loss",
     );
     await story.publish("S", 1);
     await story.backUp();

@@ -95,7 +95,10 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       const { manifest } = await comesBack("BYTES", { streamState: ["last_ts"] });
       assert.equal(manifest.archive.name, "stream.arc.s2");
       assert.equal(manifest.content.messages, 301);
-      assert.match(manifest.notes[0] ?? "", /^read message by message \(consumer\) because nats-server 2\./);
+      assert.match(
+        manifest.notes[0] ?? "",
+        /^messages were read individually because nats-server 2\..*\(method: consumer\)/,
+      );
       assert.ok(manifest.verified.checks.includes("no gaps in delivery sequence numbers"));
       assert.deepEqual(manifest.moved, []);
       const { bytes } = manifest.state as { bytes: number };

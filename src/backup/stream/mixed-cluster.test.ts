@@ -60,7 +60,7 @@ describe("a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => 
       const path = join(directory, name);
       const { manifest } = await backupStream(session, { stream: name, directory: path, tool });
       assert.deepEqual([manifest.archive.format, manifest.attempts], ["v2", 1]);
-      assert.equal(/message by message/.test(manifest.notes.join()), versions[leader] === "2.14" || asked === "n2");
+      assert.equal(/read individually/.test(manifest.notes.join()), versions[leader] === "2.14" || asked === "n2");
       const held = readMessages(await readFile(join(path, manifest.archive.name)));
       assert.equal(held.length, 698);
       assert.deepEqual([held.at(-1)?.sequence, manifest.content.streamLastSequence], [699, 700]);

@@ -82,6 +82,6 @@ describe("a backup of a newer server", () => {
     const mixed = { ...session, dedicate: standIn.session.dedicate };
     const { manifest } = await backupStream(mixed, { stream: "S", directory: story.path("new"), tool });
     assert.deepEqual([manifest.content.messages, manifest.content.consumers.length], [3, 1]);
-    assert.match(manifest.notes.join(), /message by message .*does not support the server's snapshot format/);
+    assert.match(manifest.notes.join(), /read individually .*does not support the server's snapshot format/);
   });
 });

@@ -28,7 +28,7 @@ describe("serverNotes", () => {
 
   it("warns that a stream outgrows its limits if the server applies them only after the snapshot", () => {
     for (const limit of [{ max_bytes: 1 }, { max_msgs: 1 }, { max_age: 1 }, { max_msgs_per_subject: 1 }]) {
-      assert.match(notesOf("2.9.25", limit).join(), /does not enforce stream limits .* allow extra storage/);
+      assert.match(notesOf("2.9.25", limit).join(), /does not enforce stream limits .* Allow extra storage/);
       assert.deepEqual(notesOf("2.10.26", limit), []);
     }
     assert.deepEqual(notesOf("2.9.25", { max_bytes: -1, max_msgs: -1, max_age: 0, max_msgs_per_subject: -1 }), []);

@@ -66,7 +66,10 @@ describe("the next step", () => {
   it("CA-10: is none of an account without a credential", () => {
     const next = nextStep(planOf(lost), { ...all, accounts: new Set(["OTHER"]) });
     assert.equal(next.step, null);
-    assert.match(next.left[0]?.text ?? "", /skipped restore:APP\/ONE: no credentials for account APP/);
+    assert.match(
+      next.left[0]?.text ?? "",
+      /step "restore APP\/ONE" was skipped because there are no credentials for account APP/,
+    );
     assert.equal(next.left[0]?.account, "APP");
     assert.equal(id(nextStep(planOf(lost), { ...all, accounts: new Set(["OTHER", "APP"]) }).step), "restore:APP/ONE");
     assert.equal(id(nextStep(planOf(lost), all).step), "restore:APP/ONE");

@@ -66,7 +66,7 @@ describe("planChange: peer-remove", () => {
   it("replaces a replica if the others are whole and a server can take it", () => {
     const made = plan(remove);
     assert.deepEqual(codes(made), []);
-    assert.equal(made.step.why, "the replica of APP/S on n3 will be replaced (candidates: n4)");
+    assert.equal(made.step.why, "the replica of APP/S on n3 will be replaced (possible destinations: n4)");
     assert.deepEqual(
       plan({ verb: "peer-remove", server: made.step.target.peer ?? "" }).step.target.server,
       "n3",
@@ -204,7 +204,7 @@ describe("planChange: move", () => {
     assert.deepEqual(codes(plan(move)), []);
     assert.equal(
       plan({ verb: "move", server: "n1" }, { peers: ["+n1"], servers: ["n1", "n2"] }).step.why,
-      "APP/S and its data will be moved off n1 (candidates: n2)",
+      "APP/S and its data will be moved off n1 (possible destinations: n2)",
     );
   });
 

@@ -78,7 +78,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       assert.deepEqual([outcome.status, codes(outcome)], ["refused", ["r1-uncovered"]], JSON.stringify(outcome));
       const seen = outcome.step?.evidence.join("\n") ?? "";
       assert.match(seen, /APP\/ONE: all replicas are on lost servers/);
-      assert.match(seen, /APP\/THREE: the replica can move to n\d/);
+      assert.match(seen, /the replica of APP\/THREE can move to n\d/);
     });
 
     it("removes a dead server if backups cover its streams, waits until the others are whole, and lists the remaining steps", async () => {

@@ -144,7 +144,7 @@ const cases: readonly Case[] = [
     stream: sketchStream("S", {}, dead),
     sight: blind,
     state: "unknown",
-    reason: /^the stream did not respond; pass system account credentials/,
+    reason: /^the stream did not respond\. Pass system account credentials/,
   },
   {
     title: "two leaders",

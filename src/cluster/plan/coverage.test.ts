@@ -69,7 +69,7 @@ describe("which backup counts", () => {
     const [said] = stepOf(other, "peer-remove:n3").blockers;
     assert.match(
       said?.text ?? "",
-      /sequence 9000 but belongs to a different stream with the same name \(created 2025-06-01/,
+      /sequence 9000 \(.*\)\. The backup belongs to a different stream with the same name \(created 2025-06-01/,
     );
     const both = gone(
       {},
@@ -170,7 +170,7 @@ describe("which backup counts", () => {
   it("says when Relight last looked, if that was long before the server died", () => {
     const stale = gone({ countersAt: before(3 * 86_400_000) }, backup("ONE", 500));
     const said = stepOf(stale, "peer-remove:n3").evidence.join();
-    assert.match(said, /the stream was last seen at 2025-12-29T12:00:00.000Z, up to 3 days before its server failed/);
+    assert.match(said, /The stream was last seen at 2025-12-29T12:00:00.000Z, up to 3 days before its server failed/);
     assert.equal(stepOf(stale, "restore:APP/ONE").safe, false);
     assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "peer-remove:n3").evidence.join(), /unknown/);
   });

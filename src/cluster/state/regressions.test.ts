@@ -52,7 +52,10 @@ describe("signs that something was lost", () => {
       const stream = replicated("ONE", ["+n1"], "n1", { created: "2026-01-01T11:00:00Z", lastSeq });
       return found({ servers: three, memory, streams: [stream] })[0]?.text ?? "";
     };
-    assert.match(anew(500), /was recreated at .*; its message count has not dropped, which suggests a manual restore$/);
+    assert.match(
+      anew(500),
+      /was recreated at .*\. Its message count has not dropped, which suggests a manual restore$/,
+    );
     assert.match(anew(499), /was recreated at [^;]*$/);
   });
 

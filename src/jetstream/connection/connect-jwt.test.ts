@@ -50,7 +50,7 @@ describe("connecting to a server in operator mode", () => {
   it("says when the credentials have expired", async () => {
     const { creds } = operator.user({ expires: new Date("2021-03-04T05:06:07Z") });
     const error = await failure("AUTH_FAILED", { server: server.address, creds: file("old.creds", creds) });
-    assert.match(error.message, /expired on 2021-03-04T05:06:07/);
+    assert.match(error.message, /expired at 2021-03-04 05:06:07 UTC/);
   });
 
   it("names a credentials file that is missing or holds something else", async () => {

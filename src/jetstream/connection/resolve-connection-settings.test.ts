@@ -204,7 +204,7 @@ describe("the connection settings", () => {
       const settings = resolve({ context: "bob", user: "t0ken" });
       assert.equal(settings.credentials.kind, "user");
       assert.equal(settings.token?.value, "t0ken");
-      assert.match(settings.warnings.join(), /--user has no password, so it is sent as a token/);
+      assert.match(settings.warnings.join(), /--user has no password, so it is treated as a token/);
     });
   });
 

@@ -43,7 +43,7 @@ describe("the check of a bucket's rules", () => {
     );
 
     server.amazon.isVersioned = true;
-    assert.equal(await found(""), "versioning is enabled, and no lifecycle rule removes noncurrent versions");
+    assert.equal(await found(""), "versioning is enabled, so pruning will not free space");
     const old = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>";
     assert.equal(await found(rule("", old)), "ok");
 

@@ -48,7 +48,7 @@ it("MG-56: a job waits once for workers, when its streams are free, and those th
     parallel: 1,
     clock: { ...systemClock, monotonic: () => systemClock.monotonic() + skippedMs },
     onEvent: (event) =>
-      void (event.kind === "notice" && /stream is online/.test(event.text) && waits.push(event.stream)),
+      void (event.kind === "notice" && /stream is back online/.test(event.text) && waits.push(event.stream)),
     onResult: ({ stream }) => void told.push(stream),
   });
   await eventually(() => assert.deepEqual([waits.toSorted(), told], [["GONE", "LATE"], ["UNUSED"]]));

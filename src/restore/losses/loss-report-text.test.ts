@@ -44,10 +44,10 @@ describe("the summary of a restore", () => {
         "Restored:",
         "  SHOP/ORDERS: 200 messages.",
         "Not restored (still in a backup):",
-        "  ORDERS: 1,800 messages in the backup of 2026-12-18 03:05:00 UTC. This data loss is reported until you restore or release it. To restore the messages:",
+        "  ORDERS: 1,800 messages are only in the backup from 2026-12-18 03:05:00 UTC. Relight will report data loss until you restore the data or release the backup. To restore the messages:",
         "    relight undo ORDERS",
         "Unrecoverable:",
-        `  ORDERS: 1 message written ${window}.`,
+        `  ORDERS: lost 1 message written ${window}.`,
       ],
     );
   });
@@ -57,7 +57,10 @@ describe("the summary of a restore", () => {
     const [, , line = ""] = linesOf({
       onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })],
     });
-    assert.match(line, /previous values of 20 keys \(a\\x1b, b, c, d, e and 15 more\) in the backup of/);
+    assert.match(
+      line,
+      /current values of 20 keys \(a\\x1b, b, c, d, e and 15 more\)\. The previous values are in the backup from/,
+    );
   });
 
   it("never cuts off an open loss or a failed stream", () => {
@@ -72,9 +75,9 @@ describe("the summary of a restore", () => {
 
   it("gives a number only where it is known", () => {
     assert.deepEqual(gapLines(gap({}), gap({ atLeast: 30 }), gap({ from: null, atLeast: 5, hasNoBackup: true })), [
-      "  ORDERS: all messages (at least 5). No backup was found.",
-      `  ORDERS: at least 30 messages written ${window}.`,
-      `  ORDERS: any messages written ${window} (after the backup, before the loss). The number is unknown and may be zero.`,
+      "  ORDERS: no backup was found, so no messages can be restored (at least 5 lost).",
+      `  ORDERS: lost at least 30 messages written ${window}.`,
+      `  ORDERS: messages written between the backup and the loss, if any, cannot be restored (2026-12-18 03:05:00 UTC to 2026-12-18 03:10:00 UTC).`,
     ]);
   });
 
@@ -83,9 +86,9 @@ describe("the summary of a restore", () => {
     assert.equal(linesOf({ back })[1], "  6 streams: 2 keys and 10 messages.");
     const inner = { from: "2026-12-18T03:06:00Z", until: "2026-12-18T03:07:00Z", messages: 2 };
     const counted = streams(5).map((stream) => gap({ stream, ...inner }));
-    assert.deepEqual(gapLines(...counted, gap({ messages: 1 })), [`  6 streams: 11 messages written ${window}.`]);
+    assert.deepEqual(gapLines(...counted, gap({ messages: 1 })), [`  6 streams: lost 11 messages written ${window}.`]);
     assert.deepEqual(gapLines(...counted, gap({ atLeast: 1 })), [
-      `  6 streams: at least 11 messages written ${window}.`,
+      `  6 streams: lost at least 11 messages written ${window}.`,
     ]);
   });
 

@@ -86,13 +86,13 @@ for (const version of testedVersions(["2.14"], "2.11")) {
 
       await site.publish("ORIGIN.a", added);
       await site.holds("ALL", added);
-      assert.match(await warningsOfOrigin(), /avoids duplicates only in streams that were also recreated/);
+      assert.match(await warningsOfOrigin(), /prevents this only for streams that were also recreated/);
 
       await backUp("ALL");
       const results = await site.restore(["ORIGIN", "ALL"], options);
       const warnings = results.find(({ stream }) => stream === "ORIGIN")?.plan?.warnings.join("\n") ?? "";
       assert.match(warnings, /"ALL".* store some messages twice/);
-      assert.doesNotMatch(warnings, /in one run|combined merge/);
+      assert.doesNotMatch(warnings, /in one run/);
       await site.publish("ORIGIN.a", ["later"]);
       await site.holds("ALL", [...added, ...added, "later"]);
     });

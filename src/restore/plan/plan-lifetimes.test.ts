@@ -15,7 +15,7 @@ describe("warnings about the lifetime of restored consumers", () => {
   it("name those that the server deletes while they are idle", () => {
     assert.match(
       warnings({ durable_name: "c", inactive_threshold: 3e11 }),
-      /consumer "c" and its position will be deleted .* within 5 min/,
+      /consumer "c" will be deleted .* within 5 min.* Its position would be lost/,
     );
     assert.match(warnings({}), /ephemeral consumer "c" will be deleted unless a client subscribes within 5 s/);
     assert.equal(warnings({ durable_name: "c" }), "");

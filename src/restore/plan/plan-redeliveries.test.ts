@@ -20,7 +20,7 @@ describe("the redeliveries in a restore plan", () => {
 
   it("count the pending messages and all messages after the restored position", () => {
     assert.deepEqual(redeliveryLines(planRedeliveries(input)), [
-      'consumer "worker": up to 32 duplicates (12 delivered before the backup)',
+      'consumer "worker" may receive up to 32 duplicates (12 of these messages had been delivered at the time of the backup)',
     ]);
     assert.deepEqual(bounds({ sequences: undefined, lastDelivered: undefined }), [42, null]);
   });

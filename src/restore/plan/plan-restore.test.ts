@@ -140,7 +140,7 @@ describe("the plan of a restore", () => {
     assert.deepEqual([renamed.stream, renamed.config.subjects, renamed.action], ["CHECK", ["orders.>"], "create"]);
     const beside = plan({ options: { as: "CHECK" }, target: { streams: [original] } });
     assert.deepEqual([beside.stream, beside.config.subjects, beside.refusals], ["CHECK", undefined, []]);
-    assert.match(beside.changes.join(), /subjects: removed because they overlap with stream "ORDERS"/);
+    assert.match(beside.changes.join(), /no subjects, because they would overlap with stream "ORDERS"/);
     const taken = [original, stream("ORDERS_restored", ["other"])];
     assert.equal(
       plan({ options: { ifExists: "side-by-side" }, target: { streams: taken } }).stream,
@@ -290,7 +290,7 @@ it("MG-55: the plan of a work queue says which finished jobs it keeps or hands o
   const source = { acknowledged: 60 };
   assert.match(plan({ source, options: { config: queue } }).warnings.join(), /retain 60 completed jobs.*up to 40 jobs/);
   assert.deepEqual(plan({ config: queue }).warnings, [
-    "the work queue will deliver up to 100 jobs, including any that were completed after the backup",
+    "the work queue will deliver up to 100 jobs. Jobs that were completed after the backup will be delivered again",
   ]);
   assert.deepEqual(plan({ source }).warnings, []);
 });

@@ -65,7 +65,7 @@ describe("a replacement that is not alone", { concurrency: true }, () => {
       if (result.status === "restored") notes = String(result.done.outcome.notes);
     };
     await story.restore({}, { ifExists: "replace", safetyDirectory: story.server.path("safety"), onResult });
-    assert.match(notes, /received 3 messages after planning/);
+    assert.match(notes, /does not include 3 messages published while the restore was being prepared/);
   });
 
   it("is done by one of several commands that begin at once, and the server lives on", async () => {

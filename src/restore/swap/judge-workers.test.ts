@@ -23,7 +23,7 @@ describe("what a swap says about workers", () => {
     assert.deepEqual(faults, [
       {
         text: 'no client resumed reading from consumer "tasks" within a minute',
-        hint: "Restart the consumer's clients. Some clients exit or hang when a swap interrupts their pull requests.",
+        hint: "Restart the consumer's clients. Some clients exit or hang when their pull requests are interrupted.",
       },
     ]);
     assert.deepEqual(notes, ['a client resumed reading from consumer "work"']);

@@ -40,7 +40,7 @@ await FileLock.take(${JSON.stringify(path)}, { waitMs: 0, what: "it" }); console
       await assert.rejects(FileLock.take(path, { waitMs: 50, what: "the ledger" }), (error: Error) => {
         return (
           isRelightError(error, "LOCKED") &&
-          error.message.includes(`the ledger is locked by another Relight process (PID ${holder.pid})`)
+          error.message.includes(`another Relight process (PID ${holder.pid}) is using the ledger`)
         );
       });
       holder.kill("SIGKILL");

@@ -92,7 +92,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await deleteStream(await scene.connect(), "SECOND");
       const stuck = await scene.recover({}, { maxWaitMs: 5_000 });
       assert.deepEqual(stuck.steps, []);
-      assert.match(JSON.stringify(stuck.left), /restore:APP\/SECOND.*may be intentional or data loss/);
+      assert.match(JSON.stringify(stuck.left), /restore:APP\/SECOND.*cannot tell whether this was intentional/);
       const outcome = await scene.recover({ restore: ["APP/SECOND"] });
       assertRecovered(outcome);
       assert.deepEqual(stepsDone(outcome), ["restore:APP/SECOND", "scale-up:APP/SECOND"]);
