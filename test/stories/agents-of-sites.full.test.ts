@@ -24,7 +24,7 @@ describe("agents of two sites with the same names", () => {
     await using second = start("us", us);
     await second.says("backup");
     assert.deepEqual(await shared.stored("nats-0-2", "latest", "PAYMENTS"), ["payment"]);
-    await second.says("alarm", /two sets of servers identify as site nats-0/);
+    await second.says("alarm", /two sets of servers claim to be site nats-0/);
     await shared.ends(0, undefined, "site keep nats-0");
     await second.says("alarm-ended", /two sets of servers/);
   });

@@ -53,7 +53,7 @@ describe("agents of two sites in one repository", () => {
       runRelight(shared.directory, ["agent", "--check", "--config", fileOf(shared, name)]);
     assert.match((await check("us")).stdout, /us would be added as a new site \(existing: eu\)/);
     await writeFile(fileOf(shared, "wrong"), settingsOf(shared, us, "site: eu").join("\n"));
-    assert.match((await check("wrong")).stdout, /FAILED +site: two sets of servers identify as site eu/);
+    assert.match((await check("wrong")).stdout, /FAILED +site: two sets of servers claim to be site eu/);
 
     await using second = new AgentProcess(
       shared.directory,
@@ -113,10 +113,10 @@ describe("agents of two sites in one repository", () => {
     await using old = start("east", east);
     await old.says("backup");
     const alarms = await Promise.all(
-      [current, old].map((agent) => agent.says("alarm", /two sets of servers identify as site prod/)),
+      [current, old].map((agent) => agent.says("alarm", /two sets of servers claim to be site prod/)),
     );
     assert.equal(alarms[0]?.text, alarms[1]?.text);
-    assert.equal((await shared.ends(1, undefined, "status")).match(/two (sets of servers|deployments)/g)?.length, 1);
+    assert.equal((await shared.ends(1, undefined, "status")).match(/two sets of servers/g)?.length, 1);
     await shared.ends(0, undefined, "site keep prod");
     await current.says("alarm-ended", /two sets of servers/);
     await old.says("alarm", /configured with "site: prod", but server east at .* belongs to site east/);
@@ -237,7 +237,9 @@ describe("agents of two sites in one repository", () => {
       await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
       await agent.says("warning", /belongs to site staging, not prod; restarting the agent/);
       await agent.says("alarm", /server staging at .* as site staging/);
-      await eventually(() => assert.match(printed, /belongs to site staging, not prod; restarting continuous backup/));
+      await eventually(() =>
+        assert.match(printed, /Restarting continuous backup: .*belongs to site staging, not prod/),
+      );
       await eventually(async () => assert.deepEqual(await shared.stored("staging"), ["TEST"]), 500);
     } finally {
       follower.child.kill("SIGKILL");

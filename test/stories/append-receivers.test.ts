@@ -34,7 +34,7 @@ describe("an append that other streams store too", () => {
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, discard: "new", max_msgs: 71 });
     assert.match(await refusal(), /"M" would exceed its limits/);
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
-    assert.match(await refusal(), /"M" also receives the messages: .* storage limit/);
+    assert.match(await refusal(), /"M" has no space for its copy of the messages .* storage limit/);
     await purgeStream(stage.nc, "M");
     await stage.expect(0, "undo", "S", "--append", "--yes");
   });

@@ -128,7 +128,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await eventually(async () => assert.equal((await settings())[1], 1e6));
     assert.match(
       await stage.expect(0, "stream", "info", "F"),
-      /consumers receive no messages.*interrupted.*relight undo F/s,
+      /consumers are not receiving messages.*interrupted.*relight undo F/s,
     );
     assert.match(await stage.expect(16, "backup", "F"), /F: clients are blocked by an unfinished restore/);
     assert.match((await stage.run("status")).said, /relight undo \S*F/);
@@ -198,7 +198,7 @@ it("an undo on 2.9 refuses a stream that cannot be blocked, and can append to it
   await stage.expect(0, "backup");
   await purgeStream(stage.nc, "S");
   assert.match(await stage.expect(1, "undo", "S", "--yes"), /republish\.src.*--append/s);
-  assert.match(await stage.expect(0, "undo", "S", "--yes", "--append"), /republished to again/);
+  assert.match(await stage.expect(0, "undo", "S", "--yes", "--append"), /subscribers of "again\.>" will receive/);
   assert.deepEqual(await stage.texts("S"), old);
 });
 

@@ -38,20 +38,17 @@ for (const version of testedVersions(["2.15"], "2.14")) {
         await relight("stream", "backup", stream, story.path(stream));
         await story.session.api.deleteStream(stream);
 
-        const warning = /consumer "billing" and its position will be deleted unless a client uses it within 10 min/;
+        const warning = /consumer "billing" will be deleted unless a client uses it within 10 min/;
         assert.match((await relight("stream", "restore", story.path(stream), "--dry-run")).stdout, warning);
         const { stdout } = await relight("stream", "restore", story.path(stream));
-        assert.match(
-          stdout,
-          /consumer "billing" and its position will be deleted at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC unless/,
-        );
+        assert.match(stdout, /consumer "billing" will be deleted at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC unless/);
         assert.equal((await info(stream, "billing")).config.inactive_threshold, 600 * second);
         await story.session.api.deleteStream(stream);
 
         const kept = await relight("stream", "restore", story.path(stream), "--lift-inactive-threshold");
         const back = `nats consumer edit ${stream} billing --inactive-threshold 600s`;
         assert.ok(kept.stdout.includes(back), kept.stdout);
-        assert.doesNotMatch(kept.stdout, /its position will be deleted/);
+        assert.doesNotMatch(kept.stdout, /will be deleted/);
         const { config, ack_floor } = await info(stream, "billing");
         assert.deepEqual([config.inactive_threshold ?? 0, ack_floor.stream_seq], [0, 20]);
       });
@@ -85,7 +82,7 @@ for (const version of testedVersions(["2.15"], "2.14")) {
         await story.session.api.deleteStream(stream);
         const { stdout } = await relight("stream", "restore", story.path(stream));
         const { duplicate = false } = await publishOne(story.nc, message);
-        assert.equal(/will not be deduplicated if they are republished before/.test(stdout), !duplicate, stdout);
+        assert.equal(/is published again before .* stored twice/.test(stdout), !duplicate, stdout);
       });
     }
 
@@ -97,10 +94,7 @@ for (const version of testedVersions(["2.15"], "2.14")) {
       const heard = story.nc.subscribe("deliver.app");
       await story.nc.flush();
       const { stdout } = await relight("stream", "restore", story.path("pushed"), "--as", "PUSHED_CHECK");
-      assert.match(
-        stdout,
-        /consumer "app" delivers to _RELIGHT\.DELIVER\.PUSHED_CHECK\.app, .* subscribe to deliver\.app/,
-      );
+      assert.match(stdout, /consumer "app" delivers to _RELIGHT\.DELIVER\.PUSHED_CHECK\.app instead of deliver\.app/);
       assert.equal((await info("PUSHED_CHECK", "app")).delivered.consumer_seq, 0);
       assert.equal((await info("PUSHED_CHECK", "app")).config.deliver_subject, "_RELIGHT.DELIVER.PUSHED_CHECK.app");
       heard.unsubscribe();

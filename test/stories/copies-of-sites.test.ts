@@ -97,10 +97,7 @@ describe("a copy of a site", () => {
       await offsite.ends(1, undefined, `copy --to ${local.address}`),
       /would hide those backups.*relight backup/s,
     );
-    assert.match(
-      await local.ends(16, west, `backup ${named}`),
-      /two (sets of servers identify as|deployments claim to be) site prod/,
-    );
+    assert.match(await local.ends(16, west, `backup ${named}`), /two sets of servers claim to be site prod/);
     await local.ends(0, west, "site move prod --yes");
     await local.ends(16, west, `backup ${named}`);
     await offsite.ends(0, undefined, `copy --to ${local.address}`);

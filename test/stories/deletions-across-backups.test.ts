@@ -63,7 +63,10 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
       await bucket.delete(51, 80);
       await bucket.put(101, 130);
       await stage.expect(0, "backup", variant);
-      assert.match(await stage.expect(0, "undo", variant, "--yes"), /30 \w+ .* deleted after the loss was detected/);
+      assert.match(
+        await stage.expect(0, "undo", variant, "--yes"),
+        /after the data loss was detected\. The plan also restores 30 \w+/,
+      );
       const expected = Object.fromEntries(names(1, 130).map((key) => [key, "value"]));
       assert.deepEqual(await bucket.values(), { ...expected, u80: "newer" });
       assert.equal(await bucket.isLossOpen(), false);
@@ -78,7 +81,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     await bucket.delete(51, 53);
     assert.match(
       await stage.expect(0, "undo", "few", "--yes"),
-      /is reported until .*\n +relight undo KV_few --key '>'/,
+      /will report data loss until .*\n +relight undo KV_few --key '>'/,
     );
     assert.match(await stage.expect(3, "undo", "few", "--yes"), /relight undo KV_few --key '>'/);
     assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [names(51, 53), true]);

@@ -45,7 +45,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     await pullEndlessly(stage.nc, "S", "tasks");
     const said = await stage.expect(3, "undo", "S", "--yes");
     assert.match(said, /Action required: no client resumed reading from consumer "tasks"/);
-    assert.doesNotMatch(said, /will be interrupted|swap interrupted/);
+    assert.doesNotMatch(said, /will be interrupted|rebuilding the stream interrupted/);
   });
 
   it("MG-56: is a fault of the restore of a site, which does not wait account by account", async () => {
@@ -62,7 +62,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
       await eventually(async () => assert.ok((await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work")).push_bound));
     }
     const { stdout, stderr } = await story.restore(3, "--yes", "--if-exists", "merge", "--parallel", "1");
-    assert.equal(stderr.match(/the stream is online; waiting/g)?.length, 2, stderr);
+    assert.equal(stderr.match(/the stream is back online\. Relight is waiting/g)?.length, 2, stderr);
     assert.match(stdout, /no client resumed reading from consumer "work"/);
   });
 
@@ -89,7 +89,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     await using worker = new Fetcher(stage.nc, "S", "tasks");
     assert.match(
       await stage.expect(3, "undo", "S", "--yes", "--json"),
-      /"faults":\[\{"text":"the swap interrupted 1 pull/,
+      /"faults":\[\{"text":"rebuilding the stream interrupted 1 pull/,
     );
     await eventually(() => assert.equal(worker.got.size, 20));
   });

@@ -38,7 +38,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       const backup = await relight("account", "backup", story.path("all"));
       assert.equal(backup.code, 0, backup.stderr);
       const { streams } = summaryOf(backup) as { streams: { stream: string; manifest: { notes: string[] } }[] };
-      assert.match(streams.find(({ stream }) => stream === "CACHE")?.manifest.notes.join() ?? "", /message by message/);
+      assert.match(streams.find(({ stream }) => stream === "CACHE")?.manifest.notes.join() ?? "", /read individually/);
       for (const name of ["CACHE", "ORDERS"]) await session.api.deleteStream(name);
       const restored = await relight("account", "restore", story.path("all"));
       assert.equal(restored.code, 0, restored.stderr);

@@ -46,7 +46,10 @@ describe("a moment", () => {
           await stage.expect(0, "cat", late, stream, "both"),
           /^(?=.*new)(?=.*after the stream was recreated)/s,
         );
-        assert.match(await stage.expect(0, "cat", early, stream, "old"), /history has a break after the backup of/);
+        assert.match(
+          await stage.expect(0, "cat", early, stream, "old"),
+          /history was interrupted after the backup from/,
+        );
       }
       await stage.expect(0, "undo", name, "--at", late, "--yes");
       assert.deepEqual(await bucket.values(), { fresh: "1", both: "new" });
@@ -66,7 +69,7 @@ describe("a moment", () => {
       await stage.expect(0, "restore", flag === "time" ? first : snapshot, stream, ...replacing());
       const time = await moment();
       await bucket.put("a", "bad");
-      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced the stream/s);
+      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced it/s);
       assert.match(await stage.expect(0, "cat", second, stream, "b"), /^2/);
       await stage.expect(0, "undo", stream, "--at", time, "--yes");
       assert.deepEqual(await bucket.values(), { a: "1", b: "1" });

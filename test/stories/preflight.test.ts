@@ -235,7 +235,7 @@ describe("restores that would fail or lose something are refused before anything
           cut: { select: { lastSequence: 20, firstSequence: 5 } },
         });
         assert.ok(cut.status === "restored", JSON.stringify(cut));
-        assert.match(cut.plan.changes.join("; "), /^14 of 29 messages excluded, as requested/);
+        assert.match(cut.plan.changes.join("; "), /^14 of 29 messages are excluded by the specified filters/);
         const { state } = (await readStream(target.nc, "PART")).info;
         assert.deepEqual([state.messages, state.first_seq, state.last_seq], [15, 5, 20]);
         await target.session.api.deleteStream("PART");

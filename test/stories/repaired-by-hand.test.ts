@@ -66,7 +66,9 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
 
   const saysUnfinished = async ({ name }: UndoScene): Promise<readonly boolean[]> => [
     (await output("undo", ...flags)).includes(`${name} has an unfinished undo or merge`),
-    (await output("status", ...flags.slice(0, 2))).includes(`${name}: an undo or merge started at`),
+    (await output("status", ...flags.slice(0, 2))).includes(
+      `${name} may be blocked or missing, because an undo or merge`,
+    ),
   ];
 
   for (const step of testedCases<"block" | "delete">(["delete"], "block")) {
@@ -140,7 +142,7 @@ it("MG-30: other restores after a killed undo take neither the stream's subjects
   texts.push(...(await stage.publish("S.a", "new", 5)));
 
   await stage.kill(({ text }) => /STREAM\.UPDATE\.S .*_RELIGHT\.BLOCKED/s.test(text), "undo", "S", "--yes");
-  assert.match(await stage.expect(0, "restore", "latest", "S", "--as", "COPY"), /subjects: removed/);
+  assert.match(await stage.expect(0, "restore", "latest", "S", "--as", "COPY"), /the restored stream has no subjects/);
   await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
   assert.match(await stage.expect(1, "restore", "latest", "S"), /Finish the undo or merge first: relight undo S/);
   await removeTemporaryStreams(stage.nc);

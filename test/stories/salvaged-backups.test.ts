@@ -128,7 +128,7 @@ for (const version of versions) {
       assert.deepEqual((summary.salvage as Salvage).lost, lost);
       assert.deepEqual(await readFile(join(rotten, "stream.tar.s2")), before, "the source is as it was");
       const [made] = await readBackup(repaired);
-      assert.match(made?.manifest?.notes.join() ?? "", /salvaged: lost: 2 messages, sequences 6, 100/);
+      assert.match(made?.manifest?.notes.join() ?? "", /salvage: 2 messages were lost \(sequences 6, 100/);
       assert.deepEqual([(await verdict(repaired)).code, (await verdict(repaired)).sound], [0, true]);
 
       await using target = await StoryServer.start(version);

@@ -228,7 +228,7 @@ describe("a site stays the same", () => {
     await relight(0, "backup", site.flags);
     await site.wipe({ server: () => ({ name: "rescue" }) });
     const merge = ["restore", "latest", "--yes", "--if-exists", "merge", site.flags];
-    assert.match((await relight(0, ...merge)).stderr, /From site n1 to site rescue/);
+    assert.match((await relight(0, ...merge)).stderr, /\(site rescue\)\. Using the backups of site n1/);
     assert.match(
       (await relight(1, ...merge)).stderr,
       /ORDERS is not allowed: the backups are from site n1.*relight site move n1 /s,
@@ -250,10 +250,13 @@ describe("a site stays the same", () => {
       assert.equal(await shared.backUp(place, "--site prod"), "prod");
       assert.match(
         await shared.ends(16, other, "backup --site prod --dry-run"),
-        /two deployments claim to be site prod/,
+        /two sets of servers claim to be site prod/,
       );
       assert.match(await shared.ends(1, place, "backup --site production"), /relight site rename prod production /);
-      assert.match(await shared.ends(2, other, "site move prod"), /had different streams when site prod was backed up/);
+      assert.match(
+        await shared.ends(2, other, "site move prod"),
+        /wrong servers for site prod\. They had different streams/,
+      );
       await using session = await openTestSession(other.url);
       const readOnly = await shared.open().then((whole) => whole.through(readOnlyStore(whole.store)));
       await assert.rejects(
@@ -334,7 +337,7 @@ describe("a site stays the same", () => {
     await addStream(site, "SHOP/ORDERS", 20);
     const { site: name } = summaryOf(await relight(0, "backup", "--json", through(0)));
     await jsRequest(await site.connect("SHOP"), "STREAM.DELETE.ORDERS");
-    assert.doesNotMatch((await relight(0, "restore", "latest", "--yes", through(1))).stderr, /From site/);
+    assert.doesNotMatch((await relight(0, "restore", "latest", "--yes", through(1))).stderr, /Using the backups of/);
     assert.equal(summaryOf(await relight(0, "backup", "--json", through(2))).site, name);
   });
 

@@ -33,11 +33,11 @@ describe("reasons from the server", () => {
       assert.equal(fates.OLD?.status, "backed-up");
       assert.match(
         JSON.stringify(fates.NEW?.error),
-        /STREAM_OFFLINE.*unsupported.*No data is lost, but the data was written by a newer nats-server/,
+        /STREAM_OFFLINE.*unsupported.*cannot read data written by a newer version\. No data is lost/,
       );
       const alone = await runRelight(home, ["stream", "backup", "NEW", join(home, "new"), ...server]);
       assert.equal(alone.code, 14, alone.stderr);
-      assert.match(alone.stderr, /unsupported[\s\S]*written by a newer nats-server/);
+      assert.match(alone.stderr, /unsupported[\s\S]*written by a newer version/);
     });
   });
 
@@ -56,7 +56,7 @@ describe("reasons from the server", () => {
         const run = await runRelight(home, ["stream", "restore", backup, "--server", small.url]);
         assert.equal(run.code, 1, run.stderr);
         assert.match(run.stderr, /insufficient storage resources.*reserves 50,000,000 bytes \(max_bytes\)/);
-        assert.match(run.stderr, /hint: The server has insufficient storage for the stream.*Lower max_bytes/);
+        assert.match(run.stderr, /hint: A stream reserves its full max_bytes.*Lower max_bytes/);
       }
     });
   });

@@ -60,7 +60,7 @@ describe("two sites in a bucket with locks", () => {
     for (const { name } of await store.list("")) await store.delete(name);
     await us.restart({ emptyDisk: true });
     await run(10, "restore latest", us);
-    assert.match(await run(0, `restore latest --as-of ${before}`, us), /From site us to the same site/);
+    assert.match(await run(0, `restore latest --as-of ${before}`, us), /\(site us\)\. Using the backups of this site/);
     assert.deepEqual(await read(us.url), numbered("us", 5));
   });
 });

@@ -47,7 +47,10 @@ describe("two sites in one repository", () => {
       ["prod"],
     );
     assert.match(await shared.ends(0, undefined, "snapshots"), /relight undo \S+ --site prod /);
-    assert.match(await shared.ends(0, prod, "undo ORDERS --yes"), /From site prod to the same site: server prod at/);
+    assert.match(
+      await shared.ends(0, prod, "undo ORDERS --yes"),
+      /Connected to server prod at .* \(site prod\)\. Using the backups of this site/,
+    );
     assert.deepEqual(await read(prod.url), real);
   });
 
@@ -85,7 +88,7 @@ describe("two sites in one repository", () => {
     await write(prod.url, real);
     await shared.backUp(prod);
     assert.equal(await shared.backUp(fresh), "new fresh");
-    assert.match(await shared.ends(0, fresh, "restore latest"), /From site prod to site fresh/);
+    assert.match(await shared.ends(0, fresh, "restore latest"), /\(site fresh\)\. Using the backups of site prod/);
     const repository = await shared.open();
     for (let number = 3; number < 25; number++) {
       const stays = [{ since: "", servers: [{ id: `test ${number}`, addresses: [] }] }];
@@ -109,12 +112,12 @@ describe("two sites in one repository", () => {
     await write(prod.url, real.slice(5));
     await shared.backUp(prod);
     await lab.restart({ emptyDisk: true });
-    const newer = /using site lab, which was last backed up at .*\. Site prod has newer backups/;
+    const newer = /using site lab \(last backup .*\. Site prod has a newer backup/;
     const paste = async (printed: string, more = ""): Promise<string> => {
       const [, command] = /^ {2}To .*?: (relight .*)$/m.exec(printed) ?? assert.fail(printed);
       const { code, stdout, stderr } = await pasteIntoShell(shared.directory, `${command} ${more}`, {});
       assert.equal(code, 0, stdout + stderr);
-      assert.doesNotMatch(stderr, /newer backups/);
+      assert.doesNotMatch(stderr, /newer backup/);
       return stdout;
     };
 
@@ -122,8 +125,8 @@ describe("two sites in one repository", () => {
       assert.match(await paste(await shared.ends(0, lab, words)), /will be created: 20 messages/);
     const plan = await shared.json<"restore">(lab, "restore latest --dry-run");
     assert.deepEqual([plan.sites?.from, plan.newer_sites?.map(({ site }) => site)], ["lab", ["prod"]]);
-    assert.doesNotMatch(await shared.ends(0, lab, "restore latest --site lab --dry-run"), /newer backups/);
-    assert.doesNotMatch(await shared.ends(0, prod, "restore latest --as COPY ORDERS --dry-run"), /newer backups/);
+    assert.doesNotMatch(await shared.ends(0, lab, "restore latest --site lab --dry-run"), /newer backup/);
+    assert.doesNotMatch(await shared.ends(0, prod, "restore latest --as COPY ORDERS --dry-run"), /newer backup/);
 
     // The snapshot of the empty host is the newest, but has nothing newer to restore.
     await shared.backUp(lab);
@@ -135,7 +138,7 @@ describe("two sites in one repository", () => {
     const warnings: string[] = [];
     const options = { streams: ["ORDERS"], as: "COPY", onWarning: ({ text }: { text: string }) => warnings.push(text) };
     await (await openRepository(shared.address)).restore({ server: lab.url, context: false }, options);
-    assert.match(warnings.join("\n"), /Site prod has newer backups.*\{ site: "prod" \}/);
+    assert.match(warnings.join("\n"), /Site prod has a newer backup.*\{ site: "prod" \}/);
   });
 
   it("ST-3: an undo, a merge or a replacement across sites needs both names", async () => {
@@ -163,7 +166,7 @@ describe("two sites in one repository", () => {
     assert.deepEqual(await read(prod.url), real);
 
     const replace = "restore latest --if-exists replace --safety-snapshot --site prod --to-site staging";
-    assert.match(await shared.ends(0, staging, replace), /From site prod to site staging/);
+    assert.match(await shared.ends(0, staging, replace), /\(site staging\)\. Using the backups of site prod/);
     assert.deepEqual(await read(staging.url), real);
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "staging"]);
     await staging.restart();

@@ -37,7 +37,7 @@ describe("the tails of a whole site", () => {
       const { stdout: plan } = await story.restore(0, "--tail", "--dry-run");
       assert.match(
         plan,
-        /Tail to restore.*SHOP\/CLICKS.*require a full restore.*SHOP\/ORDERS: "ORDERS" copies from this stream/s,
+        /To restore now.*SHOP\/CLICKS.*require a full restore.*SHOP\/ORDERS: .*stream "ORDERS" mirrors or sources it/s,
       );
       if (how === "shards")
         await Promise.all([0, 1].map((index) => story.restore(0, "--tail", "--yes", "--shard", `${index}/2`)));

@@ -68,7 +68,7 @@ for (const choices of stages) {
       const plan = await stage.expect(0, "restore", "latest", "S", "--tail", "--dry-run");
       assert.match(
         plan,
-        /sequence 51, .*"worker".*To restore: 10 messages.*about.*backup: 50 messages.*about.*event sourcing/s,
+        /sequence 51, .*"worker".*To restore: 10 messages.*estimated.*backup: 50 messages.*estimated.*event-sourced/s,
       );
       const { left, gaps } = await json(stage, "restore", "latest", "S", "--tail");
       assert.deepEqual(
@@ -233,7 +233,7 @@ describe("a restore with a start", () => {
     const [other, own = 0] = overview.streams.map(({ tailMs }) => tailMs);
     assert.ok(other === undefined && own > 80_000 && own < 120_000, `10 of 60 messages take ${own} ms`);
     const alarm = alarmsOf(judged, overview).find(({ id }) => id === "slow-restore $G/S");
-    assert.match(`${alarm?.text} ${alarm?.hint}`, /about 10 min .*only the tail would take about .*--tail/);
+    assert.match(`${alarm?.text} ${alarm?.hint}`, /about 10 min .*only the newest messages would take about .*--tail/);
   });
 
   it("TL-5: reads little more than the tail from the store, also for a merge", async () => {

@@ -49,10 +49,10 @@ describe("sites whose names do not tell them apart", () => {
     const { prod, staging } = await twins(shared);
     assert.match(
       await shared.ends(16, staging, "backup"),
-      /relight site keep nats-0 .*relight site move nats-0 --to nats-0-2 /,
+      /relight site move nats-0 --to nats-0-2 .*relight site keep nats-0 /,
     );
     await shared.ends(16, staging, "undo ORDERS --yes");
-    assert.match(await shared.ends(0, prod, "backup"), /two sets of servers identify as site nats-0/);
+    assert.match(await shared.ends(0, prod, "backup"), /two sets of servers claim to be site nats-0/);
     assert.match(await shared.ends(0, undefined, "ls latest"), /ORDERS +20 /);
     await shared.ends(1, undefined, "status");
     await shared.ends(0, undefined, "site keep nats-0");
@@ -196,7 +196,7 @@ describe("sites whose names do not tell them apart", () => {
     await relight(0, "backup", prod.flags);
     await addStream(staging, "TRIAL/ORDERS", 5);
     await relight(16, "backup", staging.flags);
-    assert.match((await relight(0, "backup", prod.flags)).stderr, /two sets of servers identify as site n1/);
+    assert.match((await relight(0, "backup", prod.flags)).stderr, /two sets of servers claim to be site n1/);
     await relight(0, "site", "keep", "n1");
     await relight(0, "backup", staging.flags);
     await relight(0, "verify", "--read-data");
@@ -311,7 +311,7 @@ describe("sites whose names do not tell them apart", () => {
       await write(prod.url, ["real 21"], "ORDERS", 3);
       assert.match(
         await shared.ends(16, prod.servers[1], "backup --site prod"),
-        /two sets of servers identify.*is back online/s,
+        /two sets of servers claim to be.*is back online/s,
       );
     },
   );

@@ -34,11 +34,11 @@ describe("a backup only adds", () => {
       }
       await shared.ends(0, undefined, "hold latest");
       const before = await idsOf(shared);
-      assert.match(await shared.ends(16, east, `backup ${named}`), /was previously prod and is back online/);
+      assert.match(await shared.ends(16, east, `backup ${named}`), /used to be prod and is back online/);
       await shared.ends(16, west, `backup ${named}`);
       assert.deepEqual((await idsOf(shared)).slice(0, -2), before);
       const spare = await shared.place("spare");
-      assert.match(await shared.ends(0, spare, "restore latest"), /two deployments claim to be site prod/);
+      assert.match(await shared.ends(0, spare, "restore latest"), /two sets of servers claim to be site prod/);
       assert.deepEqual(await read(spare.url), [...real, ...later]);
       for (const place of [east, west]) await shared.ends(16, place, `undo ORDERS --yes ${named}`);
 
@@ -67,7 +67,7 @@ describe("a backup only adds", () => {
     await write(twin.url, ["TWIN"]);
     await rehearse(shared);
     const printed = await shared.ends(16, twin, `backup ${named}`);
-    assert.match(printed, /The servers of n1 also identify as prod.*review them first: relight site ls/s);
+    assert.match(printed, /The servers of n1 also claim to be prod.*review them first: relight site ls/s);
   });
 
   it("ST-24: an old host that returns is a question also if no restore was recorded", widens, async () => {
@@ -167,7 +167,10 @@ describe("a backup only adds", () => {
     await shared.backUp(prod, named);
     await prod.restart();
     await write(rehearsal.url, ["TEST"], "EVENTS");
-    assert.match(await shared.ends(16, rehearsal, `backup ${named}`), /back them up now\. Relight will then ask/);
+    assert.match(
+      await shared.ends(16, rehearsal, `backup ${named}`),
+      /back them up now\. .* Relight will ask you to choose/,
+    );
     assert.equal(await shared.backUp(prod, named), "n1 claims prod");
     await shared.ends(0, undefined, "site move prod --to n1 --yes");
     assert.equal(await shared.backUp(prod, named), "prod");

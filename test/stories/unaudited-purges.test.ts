@@ -47,7 +47,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await work("PURGED", 3);
 
       const list = await stage.expect(0, "undo");
-      assert.match(list, /relight undo PURGED.*Cannot rule out a purge in 2 queues/s);
+      assert.match(list, /relight undo PURGED.*Cannot tell whether messages in 2 queues were purged/s);
       assert.doesNotMatch(list, /HEALTHY|RETRIED/);
 
       const merge = await summaryOf(0, "restore", "latest", "--if-exists", "merge", "--yes");

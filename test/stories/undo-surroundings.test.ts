@@ -224,7 +224,7 @@ describe("the surroundings of an undo", () => {
     const said = await stage.expect(3, "undo", "FED", "--yes");
     assert.match(
       said,
-      /warning: messages that "SENDER" republishes.*Action required: "FED" was blocked and missed .* sequences 1 to 1/s,
+      /warning: this stream will miss messages that "SENDER" republishes.*Action required: "FED" was blocked and missed .* sequences 1 to 1/s,
     );
     assert.doesNotMatch(said, /missed messages that "(?:QUIET|FAN)"|cannot (?:check|tell) whether/);
   });
@@ -272,7 +272,7 @@ describe("the surroundings of an undo", () => {
     const said = await stage.expect(0, "undo", "TIGHT", "--yes");
     assert.match(
       said,
-      /raise max_msgs first.*Not restored \(still in a backup\):\n {2}TIGHT: 5 messages that would exceed the stream's limits/s,
+      /raise max_msgs first.*Not restored \(still in a backup\):\n {2}TIGHT: 5 messages did not fit within the stream's limits/s,
     );
   });
 

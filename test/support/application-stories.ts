@@ -225,7 +225,7 @@ async function queueOrigin(setting: Setting): Promise<boolean> {
   };
   const [said] = await Promise.all([undoing, publish()]);
   if (!canPause) {
-    assert.match(said, /work queue "EDGE" during the swap would be lost.*nothing was changed/);
+    assert.match(said, /work queue "EDGE" would be lost while the mirror is rebuilt.*nothing was changed/);
     return true;
   }
   // A mirror notices a gap only when a message follows it.

@@ -100,7 +100,10 @@ export class UndoStage implements AsyncDisposable {
   /** Runs a command, and sends it Ctrl-C once it waits for workers. Expects exit code 0, and returns all that it has printed. */
   async withoutWaiting(...words: readonly string[]): Promise<string> {
     const { child, ended } = startRelight(await this.#home(), [...this.#withRepository(words), "--server", this.url]);
-    child.stderr?.on("data", (text) => void (String(text).includes("the stream is online;") && child.kill("SIGINT")));
+    child.stderr?.on(
+      "data",
+      (text) => void (String(text).includes("the stream is back online.") && child.kill("SIGINT")),
+    );
     const { code, stdout, stderr } = await ended;
     assert.equal(code, 0, stdout + stderr);
     return stdout + stderr;

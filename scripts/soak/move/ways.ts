@@ -54,7 +54,8 @@ const restore =
     });
     await scene.old.stop();
     if (isTail) {
-      if (!/^LOSS/m.test(await scene.relight("backup"))) return ["the backup does not report the missing history"];
+      if (!/^WARN .* older messages? /m.test(await scene.relight("backup")))
+        return ["the backup does not report the missing history"];
       await scene.measure("merge", async () => {
         await scene.relight(`restore ${snapshot} ORDERS AUDIT --if-exists merge --yes`);
       });

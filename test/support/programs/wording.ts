@@ -51,7 +51,8 @@ export function repeatsIn(output: string): number {
 
 const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 
-const gapPattern = /^ {2}(\S+): (?:([\d,]+) messages? written )?.*between (\S+ \S+) UTC and (\S+ \S+) UTC/gm;
+const gapPattern =
+  /^ {2}(\S+): (?:lost ([\d,]+) messages? written )?.*(?:between |cannot be restored \()(\S+ \S+) UTC (?:and|to) (\S+ \S+) UTC/gm;
 
 const replacedPattern = /^ {2}(\S+): ([\d,]+) messages? from the replaced stream/gm;
 

@@ -50,7 +50,9 @@ export function instructionsIn(text: string): readonly Instruction[] {
   const commands = commandsIn(text);
   // Commands have full stops of their own, and may stand on the line after their sentence.
   const marked = commands.reduce((rest, command, at) => rest.replace(command, `«${at}»`), text);
-  const sentences = marked.replace(/:\n +(?=«)/g, ": ").split(/\n|(?<=\D\.|-\d\.) +(?=[A-Z])/);
+  // The condition of "If ... permanently lost, keep it stopped. Then run" also applies to the command.
+  const joined = marked.replace(/:\n +(?=«)/g, ": ").replace(/(permanently lost, keep [^.\n]*)\. Then /g, "$1, then ");
+  const sentences = joined.split(/\n|(?<=\D\.|-\d\.) +(?=[A-Z])/);
   return sentences.flatMap((line): readonly Instruction[] => {
     const sentence = line.replace(/^\s*(?:\d+\.|Or\b:?|-)?\s*/, "");
     const command = commands[Number(/«(\d+)»/.exec(sentence)?.[1])];
@@ -83,7 +85,7 @@ const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 /** What would be lost without a disk is a warning, and no report. Times are cut to whole seconds. */
 const gapPatterns: readonly (readonly [RegExp, (stream: string, ...found: string[]) => Gap])[] = [
   [
-    /APP\/(\w+): .* written between (\S+ \S+) UTC and (\S+ \S+) UTC/g,
+    /APP\/(\w+): .* (?:written between |cannot be restored \()(\S+ \S+) UTC (?:and|to) (\S+ \S+) UTC/g,
     (stream, from, until) => ({ stream, from: timeOf(from), until: timeOf(until) + 1_000 }),
   ],
   [

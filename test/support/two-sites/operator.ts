@@ -172,7 +172,10 @@ export class Operator {
       this.#log.push(`  ${question.text}`);
       const claimed = this.sites.find(({ name }) => name === question.other_site);
       const real = realOf(question.site);
-      const [keep = "", move = ""] = commandsIn(question.hint).map(wordsOf);
+      const answers = commandsIn(question.hint).map(wordsOf);
+      const [keep = "", move = ""] = ["site keep", "site move"].map((name) =>
+        answers.find((words) => words.startsWith(name)),
+      );
       const hasMoved = claimed !== undefined && real === claimed;
       assert.equal((await this.run(undefined, hasMoved ? `${move} --yes` : keep)).code, 0);
       this.counts.answers++;
