@@ -3,6 +3,7 @@ import type { Advice } from "../../../cluster/advice/advice.ts";
 import { examine } from "../../../cluster/doctor/examine.ts";
 import type { Severity } from "../../../cluster/doctor/finding.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../../cluster/plan/cluster-plan.ts";
+import { stepObject } from "../../../cluster/plan/step-label.ts";
 import type { ClusterState } from "../../../cluster/state/cluster-state.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
 import type { SuggestedCommand } from "../../../hints/shell-command.ts";
@@ -103,7 +104,9 @@ export function stepText({
   arguments: { takenAt },
 }: Pick<PlanStep, "id" | "kind" | "target" | "arguments">): string {
   const { server, account, stream, consumer } = target;
-  const name = stream === null ? (server ?? id.slice(kind.length + 1)) : `${account}/${stream}`;
+  // After a removal the target is the removed server, but the step waits for the replicas that replace it.
+  const object = server === null || id.startsWith("wait:healed:") ? stepObject(id) : server;
+  const name = stream === null ? object : `${account}/${stream}`;
   const from = kind === "restore" && takenAt !== null ? ` from the backup at ${timeText(takenAt)}` : "";
   return `${verbs[kind](consumer === null ? name : `consumer ${consumer} of ${name}`)}${from}`;
 }
