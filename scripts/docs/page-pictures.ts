@@ -32,7 +32,7 @@ const views: Readonly<Record<string, View>> = {
   "sign-in": { answers: locked, act: (page) => signIn(page) },
   stream: { answers: shop, hash: stream, act: (page) => page.locator("summary").first().click() },
   plan: { answers: shop, hash: stream, act: (page) => page.getByRole("button", { name: "Show the plan" }).click() },
-  undo: { answers: shop, hash: `${stream}?undo=last`, act: (page) => page.getByText("What will happen").waitFor() },
+  undo: { answers: shop, hash: `${stream}?undo=last`, act: (page) => page.getByText("Planned changes").waitFor() },
   restoring: { answers: shop, hash: `${stream}?job=7` },
   cluster: { answers: shop, hash: "#/cluster" },
   recovery: { answers: shop, hash: "#/cluster?gone=n3" },
@@ -46,7 +46,7 @@ async function signIn(page: Page): Promise<void> {
   await page.getByLabel("Name").fill("alice");
   await page.getByLabel("Password").fill("wrong");
   await page.getByRole("button").click();
-  await page.getByRole("alert").getByText("wrong").waitFor();
+  await page.getByRole("alert").getByText("invalid").waitFor();
 }
 
 const browser = await openBrowser();
@@ -71,7 +71,7 @@ const waitFor = (demo: RunningDemo, text: RegExp): Promise<void> =>
 
 /** Signs in, once a drill has proven the backups. */
 async function openDemo(demo: RunningDemo): Promise<Page> {
-  await waitFor(demo, /^4 streams are safe.*proven/);
+  await waitFor(demo, /^4 streams are protected.*\(restore-tested/);
   const page = await browser.newPage();
   page.on("pageerror", (error) => console.error(error.stack));
   await page.goto(await demo.page);
@@ -107,10 +107,10 @@ async function picturesOfDemo(directory: string): Promise<void> {
     }
   };
   for (const [typed, headline] of [
-    ["purge", /^ORDERS has lost/],
-    ["delete", /^2 streams have lost/],
-    ["server", /^2 streams have lost data\. (?!\d+ streams? \w+ safe)/],
-    ["disk", /^The repository cannot/],
+    ["purge", /^Data loss in ORDERS/],
+    ["delete", /^Data loss in 2 streams/],
+    ["server", /^Data loss in 2 streams\. (?!\d+ streams? \w+ protected)/],
+    ["disk", /^Cannot read the repository/],
   ] as const) {
     demo.type(typed);
     await waitFor(demo, headline);

@@ -202,7 +202,7 @@ describe("the guide", { concurrency: true }, () => {
     }, 500);
     assert.match(
       await follow("lost-server", "Recover"),
-      /cluster is operational.*Restored:\n {2}SHOP\/AUDIT: 11 messages.*Not restored \(still in a backup\): none.*Unrecoverable:\n {2}SHOP\/AUDIT: any messages/s,
+      /cluster is operational.*Restored:\n {2}SHOP\/AUDIT: 11 messages.*Not restored \(still in a backup\): none.*Unrecoverable:\n {2}SHOP\/AUDIT: messages written between/s,
     );
     await isWhole();
 

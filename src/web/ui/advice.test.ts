@@ -4,8 +4,8 @@ import { adviceOf } from "./advice.ts";
 import { fullTimeText, inOwnZone } from "./texts.ts";
 
 it("names a view or a control in place of a command or a flag", () => {
-  const { text, view, command } = adviceOf("See what can be done with: relight cluster plan --context sys");
-  assert.deepEqual([text, view?.path, command], ["See what can be done.", "cluster", undefined]);
+  const { text, view, command } = adviceOf("See the recovery steps with: relight cluster plan --context sys");
+  assert.deepEqual([text, view?.path, command], ["See the recovery steps.", "cluster", undefined]);
   assert.doesNotMatch(adviceOf("It is there. Use --as, or --if-exists replace.").text, /--/);
   assert.equal(adviceOf("Use --replicas 1.").text, "Command line only: Use --replicas 1.");
   assert.deepEqual(adviceOf("Try it: relight verify -r /b"), { text: "Try it:", command: "relight verify -r /b" });

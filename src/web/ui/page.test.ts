@@ -71,7 +71,7 @@ describe("the page in a browser", () => {
 
   it("begins with what is wrong and what to do, and shows the worst streams first", async () => {
     await open();
-    await role("heading", "Critical: ORDERS has lost data.").waitFor();
+    await role("heading", "Critical: Data loss in ORDERS.").waitFor();
     await role("heading", "2 more problems").waitFor();
     assert.match(
       (await page.locator(".findings li").first().textContent()) ?? "",
@@ -118,14 +118,14 @@ describe("the page in a browser", () => {
 
     await tabTo("Show the plan");
     await page.keyboard.press("Enter");
-    await page.getByText("Restore 48,211 messages into it").waitFor();
+    await page.getByText("and restore 48,211 messages").waitFor();
     const request = { account: "APP", stream: "ORDERS", at, as: "ORDERS_RESTORED", replace: false };
     assert.deepEqual(server.orders, [{ to: "POST restore/plan", body: request }]);
     assert.ok(await role("button", "Restore").isDisabled(), "nothing was typed yet");
     await page.keyboard.press("Tab");
     await page.keyboard.type("ORDERS_RESTORED");
     await page.keyboard.press("Enter");
-    await role("heading", "Restore of ORDERS as ORDERS_RESTORED").waitFor();
+    await role("heading", "Restore ORDERS as ORDERS_RESTORED").waitFor();
     assert.deepEqual(server.orders[1], { to: "POST restore", body: { plan: "4c1f", confirm: "ORDERS_RESTORED" } });
 
     assert.equal(await page.locator(".confirmation").count(), 0, "the form is still armed");
@@ -133,14 +133,22 @@ describe("the page in a browser", () => {
     // The server tells how it goes on.
     await eventually(() => assert.ok(server.events.isHeard));
     const summary = [
-      { title: "Only in a backup", items: [{ text: "To get the messages:", command: "relight undo ORDERS" }] },
-      { title: "In no backup", items: [] },
+      {
+        title: "Not restored (still in a backup)",
+        items: [{ text: "To restore the messages:", command: "relight undo ORDERS" }],
+      },
+      { title: "Unrecoverable", items: [] },
     ];
-    server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back", summary });
-    await page.getByText("48,211 messages are back").waitFor();
+    server.events.send("job", {
+      ...shop["GET jobs/7"],
+      state: "done",
+      text: "Restored 48,211 messages to ORDERS_RESTORED.",
+      summary,
+    });
+    await page.getByText("Restored 48,211 messages to ORDERS_RESTORED.").waitFor();
     assert.match(
       (await page.locator(".job dl").textContent()) ?? "",
-      /^Only in a backup.*relight undo ORDERS.*no backupNone/s,
+      /^Not restored \(still in a backup\).*relight undo ORDERS.*UnrecoverableNone/s,
     );
   });
 
@@ -158,13 +166,13 @@ describe("the page in a browser", () => {
   it("undoes a loss from the overview, and offers a merge", async () => {
     await open();
     await role("button", "Undo data loss in ORDERS").click();
-    await page.getByText("48,211 messages come back").waitFor();
+    await page.getByText("48,211 messages will be restored").waitFor();
     await page.getByLabel("Type ORDERS to confirm").fill("ORDERS");
     await role("button", /^Undo$/).click();
     await page.locator(".job").waitFor();
     await page.getByLabel("Merge into the existing stream").check();
     await role("button", "Show the plan").click();
-    await page.getByText("Restore 48,211 messages into it").waitFor();
+    await page.getByText("and restore 48,211 messages").waitFor();
     const stream = { account: "APP", stream: "ORDERS" };
     assert.deepEqual(server.orders, [
       { to: "POST undo/plan", body: stream },
@@ -239,7 +247,7 @@ describe("the page in a browser", () => {
     assert.ok(await recover.isDisabled());
     await page.getByLabel("Type n3 to confirm").fill("n3");
     await recover.click();
-    await role("heading", "Recovery of the cluster").waitFor();
+    await role("heading", "Cluster recovery").waitFor();
     assert.deepEqual(server.orders, [{ to: "POST recover", body: { plan: "9a", confirm: ["n3"] } }]);
   });
 
@@ -275,8 +283,8 @@ describe("the page in a browser", () => {
     await open("", unreadable);
     await page.reload();
     await role("heading", "Cannot read the repository.").waitFor();
-    await page.getByText("cannot be read: connection refused").waitFor();
-    await page.getByText("See whether the store runs").waitFor();
+    await page.getByText("s3://backups/nats: connection refused").waitFor();
+    await page.getByText("Check the bucket name").waitFor();
   });
 
   it("asks who it is where the server does, and says why it was not let in", async () => {
@@ -284,7 +292,7 @@ describe("the page in a browser", () => {
     await page.getByLabel("Name").fill("alice");
     await page.getByLabel("Password").fill("wrong");
     await page.keyboard.press("Enter");
-    await page.getByRole("alert").getByText("the name or the password is wrong").waitFor();
+    await page.getByRole("alert").getByText("invalid user name or password").waitFor();
     assert.deepEqual(server.orders, [{ to: "POST session", body: { user: "alice", password: "wrong" } }]);
   });
 

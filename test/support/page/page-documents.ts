@@ -90,12 +90,13 @@ export function overviewDocument(streams: readonly StreamRow[], own: Partial<Ove
         place: "s3://backups-dr/nats",
         state: "safe",
         newestAt: ago(3 * hour),
-        text: "The newest backup in the copy s3://backups-dr/nats is 3 hours old.",
+        text: "Off-site copy s3://backups-dr/nats: the latest backup is 3 hours old.",
       },
     ],
     headline: [
-      `${streams.length} streams are safe.`,
-      "If everything were lost now, 4 minutes of messages would be gone, and you would be back in about 6 minutes (proven yesterday).",
+      `${streams.length} streams are protected.`,
+      "Data at risk: the last 4 minutes of messages.",
+      "Estimated restore time: 6 minutes (restore-tested yesterday).",
     ],
     total: { streams: streams.length, lossMs: 4 * minute, restoreMs: 6 * minute, provenAt: ago(day) },
     verifiedAt: ago(5 * hour),
@@ -113,10 +114,10 @@ export const alarms: readonly AlarmRow[] = [
     since: ago(25 * minute),
     until: ago(-day),
     state: "wrong",
-    text: "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer",
+    text: "APP/ORDERS: the stream lost 48,211 of 48,211 messages since the last backup. Its limits do not explain the loss",
     cure:
-      "To restore them: `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
-      "If the change was intended, end this alarm with `relight release APP/ORDERS --repository s3://backups/nats --context app`.",
+      "Restore the lost messages with `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
+      "If the change was intentional, clear the alarm with `relight release APP/ORDERS --repository s3://backups/nats --context app`.",
   },
   {
     id: "no-backup PAYMENTS",
@@ -126,8 +127,8 @@ export const alarms: readonly AlarmRow[] = [
     since: ago(hour),
     until: null,
     state: "wrong",
-    text: "APP/PAYMENTS has not been backed up since 2026-12-18 03:10:00 UTC: it has no leader",
-    cure: "See what is wrong with the stream: relight cluster status",
+    text: "APP/PAYMENTS has not been backed up since 2026-12-18 03:10:00 UTC, which exceeds the RPO of 15 minutes",
+    cure: "Check the stream's health with: relight cluster status",
   },
   {
     id: "no-drill",
@@ -137,8 +138,8 @@ export const alarms: readonly AlarmRow[] = [
     since: ago(3 * day),
     until: null,
     state: "late",
-    text: "no drill has restored APP/TELEMETRY for more than 14 days",
-    cure: "See why with: relight drill restore",
+    text: "no restore drill of APP/TELEMETRY has succeeded in the last 14 days",
+    cure: "Make sure the agent is running, and check its logs.",
   },
 ];
 
@@ -146,11 +147,11 @@ export function troubledOverview(): OverviewDocument {
   const own: Readonly<Record<string, Partial<StreamRow>>> = {
     ORDERS: {
       state: "wrong",
-      note: "lost messages",
+      note: "data loss",
       messages: 312,
       trend: [38, 40, 41, 43, 44, 46, 47, 48, 48, 0, 0, 1],
     },
-    PAYMENTS: { state: "wrong", note: "not backed up in time", lossMs: 74 * minute },
+    PAYMENTS: { state: "wrong", note: "backup overdue", lossMs: 74 * minute },
     TELEMETRY: { state: "late", provenAt: null, restoreMs: null, messages: 81_204_331 },
     RETURNS: { vanishedAt: ago(40 * day), note: "deleted", lossMs: 0 },
   };
@@ -158,7 +159,7 @@ export function troubledOverview(): OverviewDocument {
   return overviewDocument([...streams, streamRow("ORDERS", { account: "TEST" })], {
     state: "wrong",
     alarms,
-    headline: ["ORDERS has lost data.", "18 streams are safe."],
+    headline: ["Data loss in ORDERS.", "18 streams are protected."],
   });
 }
 
@@ -176,16 +177,16 @@ export function streamDocument(row: StreamRow): StreamDocument {
     kind: "stream",
     backups,
     events: [
-      { at: ago(5.2 * day), kind: "drill", text: "everything came back" },
-      { at: ago(3 * day), kind: "failed", text: "it had no leader" },
+      { at: ago(5.2 * day), kind: "drill", text: "all restored data matches the backup" },
+      { at: ago(3 * day), kind: "failed", text: "the stream has no leader" },
       {
         at: backups[260]?.at ?? "",
         before: backups[259]?.at,
         kind: "purge",
-        text: "30,871 messages fewer than at the backup before",
+        text: "30,871 messages removed since the previous backup",
       },
-      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages came back, and the stream then had 46,002" },
-      { at: ago(day), kind: "drill", text: "everything came back" },
+      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages merged (46,002 in the stream afterwards)" },
+      { at: ago(day), kind: "drill", text: "all restored data matches the backup" },
     ],
   };
 }
@@ -213,11 +214,12 @@ export const messagesDocument = (): MessagesDocument => ({
 
 export const restorePlan: RestorePlanDocument = {
   steps: [
-    "Create the stream ORDERS_RESTORED in account APP, with 3 replicas",
-    "Restore 48,211 messages into it, which takes about 9 s",
-    "Read it back, and compare it with the backup",
+    "Create ORDERS_RESTORED in account APP, with 3 replicas, and restore 48,211 messages",
+    "Verify the restored stream against the backup",
   ],
-  warnings: ["Its subjects overlap with those of ORDERS, so it gets none of its own."],
+  warnings: [
+    'Differs from the backup: the restored stream has no subjects, because they would overlap with stream "ORDERS". It will receive no new messages.',
+  ],
   refusals: [],
   command: "relight restore latest APP/ORDERS --at 2026-12-18T14:32:10Z --as ORDERS_RESTORED -r s3://backups/nats",
   plan: "4c1f",
@@ -225,8 +227,11 @@ export const restorePlan: RestorePlanDocument = {
 };
 
 export const undoPlan: RestorePlanDocument = {
-  found: ["ORDERS was deleted and created again after its backup of 2026-12-18 03:10:00 UTC."],
-  steps: ["48,211 messages come back (sequences 1 to 48,211).", "Publishers get errors for about 2 s."],
+  found: ["ORDERS lost messages after the backup at 2026-12-18 03:10:00 UTC."],
+  steps: [
+    "48,211 messages will be restored (sequences 1 to 48,211).",
+    "Publishes will be rejected for about 2 s, and consumers will wait.",
+  ],
   warnings: [],
   refusals: [],
   plan: "77aa",
@@ -236,41 +241,46 @@ export const undoPlan: RestorePlanDocument = {
 
 export const restoreJob: JobDocument = {
   id: "7",
-  what: "Restore of ORDERS as ORDERS_RESTORED",
+  what: "Restore ORDERS as ORDERS_RESTORED",
   state: "running",
   text: "12,000 of 48,211 messages",
   hint: "",
   steps: [
     { text: "Create ORDERS_RESTORED", state: "done", note: "" },
     { text: "Restore 48,211 messages", state: "running", note: "" },
-    { text: "Compare it with the backup", state: "planned", note: "" },
+    { text: "Verify the restored stream against the backup", state: "planned", note: "" },
   ],
 };
 
 export const clusterDocument: ClusterDocument = {
-  summary: "Relight can only wait.",
+  summary: "Waiting for the cluster. No step can run yet.",
   findings: [
     {
       severity: "wrong",
-      text: "These streams do not accept messages.",
-      evidence: "APP/AUDIT: it was on n3, which does not answer; no other server holds any of it",
-      cure: "If n3 will not come back, it can be restored from its last backup.",
+      text: "Some streams are not accepting messages.",
+      evidence: "APP/AUDIT: stored only on unreachable server n3",
+      cure: "Start n3. If n3 is permanently lost, restore the stream from its last backup.",
     },
     {
       severity: "late",
-      text: "These streams work with fewer replicas than they should have.",
+      text: "Some streams are under-replicated.",
       evidence: "APP/ORDERS: n3 is down; APP/PAYMENTS: n3 is down; APP/CARTS: n3 is down; and 9 more",
-      cure: "Start n3 again, or add a server in its place.",
+      cure: "Restart n3, or add a replacement server.",
     },
   ],
   servers: [
-    { name: "n1", state: "safe", version: "2.15.3", text: "leads the cluster" },
-    { name: "n2", state: "safe", version: "2.15.3", text: "" },
-    { name: "n3", state: "wrong", version: "2.15.3", text: "has not answered for 4 min" },
-    { name: "n4", state: "safe", version: "2.15.3", text: "spare" },
+    { name: "n1", state: "safe", version: "2.15.3", text: "online, meta leader" },
+    { name: "n2", state: "safe", version: "2.15.3", text: "online" },
+    { name: "n3", state: "wrong", version: "2.15.3", text: "unreachable" },
+    { name: "n4", state: "safe", version: "2.15.3", text: "online" },
   ],
   streams: [
-    { name: "APP/AUDIT", state: "wrong", text: "it was on n3", replicas: [{ server: "n3", role: "down" }] },
+    {
+      name: "APP/AUDIT",
+      state: "wrong",
+      text: "stored only on unreachable server n3",
+      replicas: [{ server: "n3", role: "down" }],
+    },
     ...["ORDERS", "PAYMENTS", "CARTS"].map((name) => ({
       name: `APP/${name}`,
       state: "late" as const,
@@ -283,37 +293,41 @@ export const clusterDocument: ClusterDocument = {
     })),
   ],
   advice: {
-    cause: "n3 does not answer",
-    losses: ["APP/AUDIT is only on n3. Without that disk, what came after its last backup is lost."],
+    cause: "n3 is unreachable",
+    losses: [
+      "APP/AUDIT is stored only on n3. If the disk is lost, any messages newer than the last backup will be lost.",
+    ],
     steps: [
-      "Start n3 again. With an intact disk, that is all.",
-      "If its disk is lost or it does not start, move its store directory aside, and start it under the same name.",
-      "Then look again.",
+      "Restart n3. If its disk is intact, no other step is needed.",
+      "If the disk is lost or the server fails to start, move the store directory aside and restart under the same name.",
+      "Then refresh the cluster status.",
     ],
     work: null,
     otherwise: null,
   },
-  steps: [{ text: "Wait for n3", state: "planned", note: "n3 may come back" }],
+  steps: [
+    { text: "Wait for n3", state: "planned", note: "n3 has been unreachable for 4 minutes and may still rejoin" },
+  ],
   command: "relight cluster apply --system-context sys",
   plan: null,
   confirm: [],
 };
 
-/** The same, with n3 given up. */
+/** The same, with n3 treated as permanently lost. */
 export const clusterWithoutServer: ClusterDocument = {
   ...clusterDocument,
-  summary: "3 steps, the first can be done now.",
+  summary: "The plan has 3 steps. Step 1 is ready to run.",
   advice: {
-    cause: "n3 will not come back",
+    cause: "n3 is permanently lost",
     losses: [],
-    steps: ["Make sure that n3 cannot start again with the old store."],
-    work: "The recovery will remove n3 and restore 1 stream from backups.",
+    steps: ["Make sure n3 cannot restart with the old store directory."],
+    work: "The recovery will remove n3 and restore 1 stream from backup.",
     otherwise: null,
   },
   steps: [
-    { text: "Remove n3 from the cluster", state: "planned", note: "n4 takes its replicas" },
-    { text: "Delete the empty AUDIT that the cluster created", state: "planned", note: "" },
-    { text: "Restore AUDIT from its backup of 14:30", state: "planned", note: "1,999 messages" },
+    { text: "Remove n3 from the cluster", state: "planned", note: "its replicas will move to n4" },
+    { text: "Delete the empty placeholder stream APP/AUDIT", state: "planned", note: "" },
+    { text: "Restore APP/AUDIT from the backup at 2026-12-18 14:30:00 UTC", state: "planned", note: "1,999 messages" },
   ],
   command: "relight cluster apply --system-context sys --gone n3 --yes",
   plan: "9a",
@@ -322,9 +336,9 @@ export const clusterWithoutServer: ClusterDocument = {
 
 export const recoveryJob: JobDocument = {
   id: "8",
-  what: "Recovery of the cluster",
+  what: "Cluster recovery",
   state: "running",
-  text: "n4 catches up",
+  text: "waiting for replicas to catch up",
   hint: "",
   steps: clusterWithoutServer.steps.map((step, index) => ({ ...step, state: index === 0 ? "running" : "planned" })),
 };
@@ -341,12 +355,12 @@ export const drills: readonly DrillDocument[] = Array.from({ length: 8 }, (_, in
     serverVersion: "2.15.3",
     phases: [
       { name: "Restore", ms: 214_000 },
-      { name: "Start after a kill", ms: 4_100 },
-      { name: "Compare", ms: 121_000 },
+      { name: "Kill and restart the server", ms: 4_100 },
+      { name: "Compare every message and consumer", ms: 121_000 },
     ],
     results: names.map((stream, place) => {
       const isSame = passed || place !== 3;
-      const text = isSame ? "the same, with 2 consumers" : "12 messages are missing, from sequence 4,711 on";
+      const text = isSame ? "identical" : "12 messages are missing, starting at sequence 4,711";
       return { stream: `APP/${stream}`, messages: 120_206, text, passed: isSame };
     }),
     signature: "k1-7f3a9c42e0b15d86 5b1e0c9d27f4a8336e1d90b7c2f5a4e18d3b6c7f902e4a5d",

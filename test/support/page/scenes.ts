@@ -29,7 +29,7 @@ export const many: Answers = { ...shop, "GET overview": made.overviewDocument(ma
 
 export const empty: Answers = {
   "GET overview": made.overviewDocument([], {
-    headline: ["Nothing is backed up here yet. Begin with: relight backup"],
+    headline: ["The repository has no backups yet.", "To create the first backup, run: relight backup"],
     state: "late",
     total: null,
     verifiedAt: null,
@@ -39,19 +39,20 @@ export const empty: Answers = {
 
 export const unreadable: Answers = {
   "GET overview": new Refusal(502, {
-    code: "STORE_UNREACHABLE",
-    message: "the repository s3://backups/nats cannot be read: connection refused",
-    hint: "See whether the store runs, and whether this host reaches it.",
+    code: "STORE_FAILED",
+    message: "s3://backups/nats: connection refused",
+    hint: "Check the bucket name, credentials, endpoint and network connection.",
   }),
 };
 
-const signIn = new Refusal(401, { code: "FORBIDDEN", message: "nobody has signed in", hint: "Sign in." });
+const signInHint = "Sign in with a username and password. To create a user, run `relight web user`.";
+const signIn = new Refusal(401, { code: "NOT_SIGNED_IN", message: "not signed in", hint: signInHint });
 
 export const locked: Answers = {
   "GET overview": signIn,
   "POST session": new Refusal(401, {
-    code: "FORBIDDEN",
-    message: "the name or the password is wrong",
-    hint: "Try again.",
+    code: "NOT_SIGNED_IN",
+    message: "invalid user name or password",
+    hint: signInHint,
   }),
 };
