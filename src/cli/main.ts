@@ -9,6 +9,7 @@ import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
+import { isMovedFlag } from "./correction/habits.ts";
 import { Loudness } from "./loudness.ts";
 import { forgetMoments } from "./options/moments.ts";
 import { foundConfiguration, preferOwnToMissing } from "./options/own-configuration.ts";
@@ -75,7 +76,7 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
     if (error.exitCode === 0) return ExitCode.ok;
     // Without its value, a misspelled flag is close enough to a known one for a suggestion.
     const [, flag, value = ""] = /unknown option '(--[^=]+)(=.*)'/s.exec(error.message) ?? [];
-    if (flag) return main(args.map((word) => (word === `${flag}${value}` ? flag : word)));
+    if (flag && !isMovedFlag(flag)) return main(args.map((word) => (word === `${flag}${value}` ? flag : word)));
     const corrected = correctCommand(args, error);
     if (corrected) reportError(corrected);
     else process.stderr.write(terminalText(parserMessage));

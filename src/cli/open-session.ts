@@ -16,6 +16,7 @@ import { ResourceStack } from "../system/resource-stack.ts";
 import { loginsOf, printWarnings, systemOnDemandOf, usersOf, wordsOfFurther } from "./logins-of.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
+import { suggestConnections } from "./output/suggest.ts";
 import { reportPending } from "./report-pending.ts";
 
 /**
@@ -61,8 +62,6 @@ export async function openAccounts(
 /** Connections to the ordinary account and to further ones. */
 export interface AccountSessions extends AsyncDisposable {
   readonly sessions: readonly Session[];
-  /** For each session of a further account, the flags that connect a command to it alone. */
-  readonly further: ReadonlyMap<Session, readonly string[]>;
   /** Those that could not be connected to, by the name of their context or credentials. */
   readonly unreachable: readonly FailedAccount[];
 }
@@ -78,10 +77,15 @@ export async function openAccountSessions(command: Command, signal: AbortSignal)
   const systemOnDemand = systemOnDemandOf(command);
   const accounts = await openAccounts(command, signal, { users, homes, systemOnDemand });
   const words = new Map(wordsOfFurther(command).map((flags, index) => [users[index + 1]?.label, flags]));
-  const further = accounts.sessions.filter(({ account }) => words.has(account));
+  if (words.size > 0) {
+    const { accountName } = await import("../jetstream/accounts/account-name.ts");
+    const named = accounts.sessions.map(
+      async ({ account, session }) => [await accountName(session.api).catch(() => "*"), words.get(account)] as const,
+    );
+    suggestConnections(new Map(await Promise.all(named)));
+  }
   return {
     sessions: accounts.sessions.map(({ session }) => session),
-    further: new Map(further.map(({ account, session }) => [session, words.get(account) ?? []])),
     unreachable: accounts.unreachable,
     [Symbol.asyncDispose]: () => accounts[Symbol.asyncDispose](),
   };

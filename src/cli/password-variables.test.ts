@@ -24,6 +24,9 @@ it("RELIGHT_PASSWORD_FILE and RELIGHT_PASSWORD_COMMAND open a repository, with r
     // Somebody who changes the password must not get a second key with the old one.
     assert.equal(await exitCodeOf({ RELIGHT_PASSWORD_FILE: file }, "key", "add"), ExitCode.usage);
 
+    const habit = await relight(inFile, "check", "--read-data-subset=5%");
+    assert.match(habit.stderr, /relight verify --read-data-subset=5% /);
+
     const checked = await relight(inFile, "check", "--server", "nats://127.0.0.1:1");
     assert.match(checked.stdout, /Stored data was not checked.*relight verify -r /);
   }));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { suggested } from "./shell-command.ts";
-import { forAccount } from "./suggested-commands.ts";
+import { forAccount, withWhereabouts } from "./suggested-commands.ts";
 
 it("a command for a stream of one account never gets the connection of another", () => {
   const plain = { repository: ["-r", "repo"], connection: ["--context", "first"] };
@@ -33,4 +33,21 @@ it("a command that follows a restore in one of several accounts names that accou
     "relight restore latest --if-exists merge",
     "relight stream restore ./orders --context <context of account APP@edge>",
   ]);
+});
+
+it("after a run in several accounts, no command gets or passes on the connection of the wrong one", () => {
+  const connectionsByAccount = new Map([
+    ["APP", ["--context", "app"]],
+    ["SHOP", ["--context", "shop"]],
+  ]);
+  const complete = (command: string): string =>
+    withWhereabouts(`  ${command}`, { repository: [], connection: ["--context", "app"], connectionsByAccount })
+      .replace(command, "")
+      .trim();
+  assert.equal(complete("relight undo APP/ORDERS"), "--context app");
+  assert.equal(complete("relight release SHOP/ORDERS --dry-run"), "--context shop");
+  assert.equal(complete("relight restore latest 'SHOP/*' --lost --if-exists merge"), "--context shop");
+  assert.equal(complete("relight undo BANK/ORDERS"), "--context <context of account BANK>");
+  assert.equal(complete("relight release BANK/ORDERS --dry-run"), "");
+  assert.equal(complete("relight snapshots"), "");
 });

@@ -9,6 +9,8 @@ import { isRepeatable, suggested } from "./shell-command.ts";
 export interface Whereabouts {
   readonly repository: readonly string[];
   readonly connection: readonly string[];
+  /** Set if the command connects to several accounts, each with its own flags. `connection` leads only to the first. */
+  readonly connectionsByAccount?: ReadonlyMap<string, readonly string[]> | undefined;
   /** In a cluster command: all flags of "relight cluster plan" and the like, by the command's last word. */
   readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The flags that open accounts through the system account. */
@@ -116,7 +118,7 @@ function withAccount(words: readonly string[], account: string | undefined): rea
 function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
   const { behind } = command;
   const words = withAccount(command.words, whereabouts.account);
-  const { repository, connection, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
+  const { repository, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
   const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
@@ -143,11 +145,35 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
   // A move to a site that has backups asks no server.
   if (first === "site" && !lacks(Flag.toRepository))
     return { words: [...words, ...suggested`${{ typed }}`.words], behind };
+  let placeholder: readonly string[] = [];
   if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
-    typed.push(...connection);
+    const connection = connectionFor(words, whereabouts);
+    if (connection === undefined) placeholder = [Flag.context, `<context of account ${accountIn(words)}>`];
+    else typed.push(...connection);
   }
   if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
-  return { words: [...words, ...suggested`${{ typed }}`.words], behind };
+  return { words: [...words, ...suggested`${{ typed }}`.words, ...placeholder], behind };
+}
+
+/** The account of the first ACCOUNT/STREAM argument of a repository command. */
+function accountIn(words: readonly string[]): string | undefined {
+  if (words[1] === "stream") return undefined;
+  const firstFlag = words.findIndex(isFlag);
+  const stream = words.slice(0, firstFlag < 0 ? undefined : firstFlag).find((word) => word.includes("/"));
+  return stream?.slice(0, stream.indexOf("/")).replace(/^["']/, "");
+}
+
+/**
+ * An explicit connection allows a restore into another account, so a command must never get that of the wrong one, not
+ * even to pass it on. Returns undefined if the command is for an account that the running command could not reach.
+ */
+function connectionFor(words: readonly string[], whereabouts: Whereabouts): readonly string[] | undefined {
+  const { connection, connectionsByAccount } = whereabouts;
+  if (connectionsByAccount === undefined) return connection;
+  const account = accountIn(words);
+  const onlyPassesOn = passingOn.includes(words[1] ?? "");
+  if (account === undefined) return onlyPassesOn ? [] : connection;
+  return connectionsByAccount.get(account) ?? (onlyPassesOn ? [] : undefined);
 }
 
 /** Each flag with its values. */

@@ -179,7 +179,13 @@ export function nearMisses(
   streams: readonly Pick<StreamEntry, "account" | "stream">[],
 ): readonly string[] {
   return names.flatMap((name) => {
-    const meant = streams.some((one) => isNamed(one, name)) ? "" : didYouMean(name, streams);
+    if (streams.some((entry) => isNamed(entry, name))) return [];
+    // A stream name may contain a comma, so the name is never split.
+    if (name.includes(",")) return `no stream matches "${name}"; specify each name or pattern separately`;
+    if (streams.some(({ account }) => account === name)) {
+      return `no stream matches "${name}"; for all streams of that account, use '${name}/*'`;
+    }
+    const meant = didYouMean(name, streams);
     return meant === "" ? [] : `no stream matches "${name}"${meant}`;
   });
 }

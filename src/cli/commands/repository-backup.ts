@@ -24,7 +24,6 @@ import { siteNameOf } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
 import { streamToBackUp } from "../options/values.ts";
 import { type FollowedSnapshot, followRenderer } from "../output/follow-report.ts";
-import type { ConnectionOf } from "../output/losses.ts";
 import { printMessage, printWarning } from "../output/print-text.ts";
 import {
   backupPlanRenderer,
@@ -267,7 +266,7 @@ async function openAccounts({ command, signal, use }: CommandContext): Promise<O
   return {
     source: site ?? sessions,
     unreachable,
-    shown: { isSite, nameOf, connections: () => connectionsOf(accounts) },
+    shown: { isSite, nameOf },
   };
 }
 
@@ -285,12 +284,4 @@ async function warnOfSlips(
 async function warnOfExpiry(store: Store): Promise<void> {
   const { expiry } = (await readLifecycle(store, undefined)) ?? {};
   if (expiry) printWarning(`${expiryWarning(expiry.text)}\n`);
-}
-
-/** The flags of each further account, by its name. */
-async function connectionsOf(accounts: AccountSessions | undefined): Promise<ConnectionOf> {
-  const { accountName } = await import("../../jetstream/accounts/account-name.ts");
-  const words = new Map<string, readonly string[]>();
-  for (const [{ api }, flags] of accounts?.further ?? []) words.set(await accountName(api).catch(() => "*"), flags);
-  return (account) => words.get(account);
 }

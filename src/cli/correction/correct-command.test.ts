@@ -53,6 +53,7 @@ describe("a command line with a habit from another tool", () => {
     "stream backup ./x ORDERS": "relight stream backup ORDERS ./x",
     "check --read-data -r /r": "relight verify --read-data -r /r",
     "check -r /r --read-data-subset=5%": "relight verify -r /r --read-data-subset=5%",
+    "unlock -r /r": "relight status -r /r",
     "key passwd --new-password-file new": "relight key add --new-password-file new",
     // Names of streams where a snapshot comes first.
     "restore ORDERS INVOICES --replicas 1": "relight restore latest ORDERS INVOICES --replicas 1",
@@ -125,7 +126,7 @@ describe("a command line with a habit from another tool", () => {
       // Each line builds the whole program twice, so only the long run tries every spelling.
       for (const line of alternatives.slice(0, isLong ? undefined : 1).map((one) => one.trim())) {
         // Without arguments these are commands for a repository.
-        if (!["backup", "restore", "verify", "check", "snapshots"].includes(line))
+        if (!["backup", "restore", "verify", "check", "snapshots", "unlock"].includes(line))
           assert.match(answer(line) ?? "", /^relight \w+ [\w-]+/, line);
       }
     }

@@ -36,6 +36,7 @@ export const commandHabits: readonly (readonly [typed: string, meant: string, wh
   ["verify|validate|check|snapshots", "archive verify"],
   ["convert|edit|lookup|extract", "archive convert|edit|lookup|extract"],
   ["doctor|plan|apply|watch", "cluster doctor|plan|apply|watch"],
+  ["unlock", "status", "a Relight repository has no locks to remove"],
   [
     "key passwd",
     "key add",
@@ -52,6 +53,8 @@ export const movedFlags: readonly (readonly [typed: string, flags: string, meant
     "`check` tests connections and permissions; `verify` checks the stored data",
   ],
 ];
+
+export const isMovedFlag = (name: string): boolean => movedFlags.some(([, flags]) => flags.split("|").includes(name));
 
 /** Commands that only the `nats` CLI has. */
 export const natsCommands: readonly string[] = [

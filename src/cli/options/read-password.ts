@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { readSecretText } from "../../system/files/read-limited.ts";
@@ -31,7 +31,13 @@ export async function readPassword(
 ): Promise<string | undefined> {
   const hasFlag = Boolean(flags.passwordFile || flags.passwordCommand);
   const { passwordFile, passwordCommand } = hasFlag ? flags : sourcesInEnvironment(variable);
-  if (passwordFile) return trimPassword(await readSecretFile(passwordFile), ` in ${passwordFile}`);
+  if (passwordFile) {
+    const text = await readSecretFile(passwordFile).catch((error: unknown) => {
+      if (hasFlag || !isRelightError(error, "FILE_SYSTEM")) throw error;
+      throw new RelightError(error.code, error.message, { cause: error, hint: `Check the path in ${variable}_FILE.` });
+    });
+    return trimPassword(text, ` in ${passwordFile}`);
+  }
   if (passwordCommand) return trimPassword(await runPasswordCommand(passwordCommand));
   const password = process.env[variable];
   return password === undefined ? undefined : trimPassword(password);

@@ -41,7 +41,7 @@ function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBa
   for (const warning of repackWarnings(repack)) printWarning(`${warning}\n`);
   if (clockWarning !== undefined) printWarning(`${clockWarning}\n`);
   printUnexpected(unexpected, (one) => (one.stream === "*" ? one.account : keyOf(one)));
-  printUndoCommands(unexpected.filter(needsUndo), undefined);
+  printUndoCommands(unexpected.filter(needsUndo));
   const stored = results.filter(({ status }) => status === "stored").length;
   printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);
 }

@@ -12,8 +12,6 @@ import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
-/** The flags that connect to an account. Undefined: those that were typed. */
-export type ConnectionOf = (account: string) => readonly string[] | undefined;
 
 const mostShown = 10;
 /** More streams of an account get one command together. */
@@ -42,11 +40,7 @@ export function printNote(streams: readonly string[], text: string): void {
 }
 
 /** Prints the commands that bring back what these streams have lost. */
-export function printUndoCommands(
-  lost: readonly Named[],
-  connectionOf?: ConnectionOf,
-  goneAccounts: readonly string[] = [],
-): void {
+export function printUndoCommands(lost: readonly Named[], goneAccounts: readonly string[] = []): void {
   if (lost.some(({ account }) => goneAccounts.includes(account))) {
     const patterns = goneAccounts.length > mostUndone ? [] : goneAccounts.map((account) => `${account}/*`);
     const command = suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`;
@@ -65,12 +59,12 @@ export function printUndoCommands(
         : keys.length > mostUndone
           ? [suggested`relight restore latest ${keys} --if-exists merge`]
           : keys.map((key) => suggested`relight undo ${key}`);
-    return wanted.map((command) => suggest(hintWith`  ${command}\n`, connectionOf?.(account)));
+    return wanted.map((command) => suggest(hintWith`  ${command}\n`));
   });
   if (commands.length > 0) printText(`To restore the lost data and keep newer messages:\n${commands.join("")}`);
 }
 
-function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
+function printHistoryCommands(losses: readonly UnreleasedLoss[]): void {
   const groups = Map.groupBy(losses, ({ account, tails }) => `${account} ${tails?.[0]?.chosenAt}`);
   const commands = Array.from(groups.values(), (own) => {
     const { account, tails } = own[0] as UnreleasedLoss;
@@ -79,7 +73,7 @@ function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: 
       own.length > mostShown && !chosenAt
         ? suggested`relight restore latest ${account}/* --lost --if-exists merge`
         : historyCommand(own.map(keyOf), { chosenAt });
-    return suggest(hintWith`  ${command}\n`, connectionOf?.(account));
+    return suggest(hintWith`  ${command}\n`);
   });
   if (commands.length > 0)
     printText(`To restore the older messages (the stream is unavailable during the merge):\n${commands.join("")}`);
@@ -89,7 +83,7 @@ function printHistoryCommands(losses: readonly UnreleasedLoss[], connectionOf?: 
 const isOnlyTails = ({ tails, backups }: UnreleasedLoss): boolean => tails?.length === backups.length;
 
 /** Reminds of losses that earlier backups have found. */
-export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
+export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
   const [first] = losses;
   if (first === undefined) return;
   for (const one of losses.slice(0, mostShown)) {
@@ -102,8 +96,8 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
   }
   if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
   const { tails = [], others = [] } = Object.groupBy(losses, (one) => (isOnlyTails(one) ? "tails" : "others"));
-  printUndoCommands(others, connectionOf);
-  printHistoryCommands(tails, connectionOf);
+  printUndoCommands(others);
+  printHistoryCommands(tails);
   const command = suggested`relight release ${keyOf(first)} --dry-run`;
   const reminder =
     others.length > 0

@@ -13,7 +13,6 @@ import { runResultJson, unreleasedLossJson } from "../../results/repository-json
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
-import type { ConnectionOf } from "./losses.ts";
 import { printNote, printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
 import { printJson, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
@@ -25,8 +24,6 @@ import { suggest } from "./suggest.ts";
 export interface ShownAccounts {
   readonly isSite: boolean;
   readonly nameOf: (stream: Pick<StreamInRun, "account" | "stream">) => string;
-  /** Asks the servers for the names of further accounts. */
-  readonly connections: () => Promise<ConnectionOf>;
 }
 
 interface ShownSite {
@@ -82,7 +79,7 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
 };
 
 async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup): Promise<void> {
-  const { isSite, nameOf, connections } = accounts;
+  const { isSite, nameOf } = accounts;
   const { snapshot, results, failedAccounts, losses, postponed, blocked } = backup;
   const { id, addedBytes, unexpected } = snapshot;
   printLoadFailureHint(results);
@@ -96,14 +93,10 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   printNote(blocked.map(nameOf), "clients are blocked by an unfinished restore");
   const lost = [...unexpected.filter(needsUndo), ...blocked];
   const found = new Set(lost.map(keyOf));
-  const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;
-  printUndoCommands(lost, connectionOf, backup.goneAccounts);
+  printUndoCommands(lost, backup.goneAccounts);
   printNote(backup.deletedCopies.map(nameOf), "restored copy was deleted (not counted as data loss)");
   printNote(backup.expectedDeletions.map(nameOf), "deleted as expected (expect_deletions), so the backups will expire");
-  printUnreleasedLosses(
-    losses.filter((one) => !found.has(keyOf(one))),
-    connectionOf,
-  );
+  printUnreleasedLosses(losses.filter((one) => !found.has(keyOf(one))));
   const stored = results.filter((one) => one.status === "stored");
   const unchanged = stored.filter(({ how }) => how === "unchanged").length;
   const where = isSite
@@ -188,7 +181,7 @@ export const backupPlanRenderer: Renderer<ShownPlan> = {
   remarks: ({ notices }) => printSiteNotices(notices),
 };
 
-async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections } }: ShownPlan): Promise<void> {
+async function printBackupPlan({ plan, accounts: { isSite, nameOf } }: ShownPlan): Promise<void> {
   const { results, unexpected, failedAccounts, losses } = plan;
   for (const one of results) {
     if (one.status === "failed") printText(`FAILED  ${nameOf(one)}: ${one.error.message}\n`);
@@ -201,7 +194,7 @@ async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections }
   printLoadFailureHint(results);
   printFailedAccounts(failedAccounts, isSite);
   printUnexpected(unexpected, nameOf);
-  printUnreleasedLosses(losses, await connections());
+  printUnreleasedLosses(losses);
   const planned = results.filter(({ status }) => status === "planned");
   const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
   printText(`Dry run: would back up ${countText(planned.length, "stream")} (${groupDigits(unchanged)} unchanged).\n`);

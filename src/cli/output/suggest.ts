@@ -19,9 +19,14 @@ export function suggestAccount(account: string): void {
   typed = { ...typed, account };
 }
 
-/** Gives the commands in a hint the flags of the command that runs. `connection`: those of a further account. */
-export const suggest = (hint: Hint | string, connection = typed.connection): string =>
-  withWhereabouts(hint, { ...typed, connection });
+/** From now on, a suggested command gets the connection flags of its stream's account. `undefined`: the typed ones. */
+export function suggestConnections(flagsByAccount: ReadonlyMap<string, readonly string[] | undefined>): void {
+  const entries = Array.from(flagsByAccount, ([account, flags]) => [account, flags ?? typed.connection] as const);
+  typed = { ...typed, connectionsByAccount: new Map(entries) };
+}
+
+/** Gives the commands in a hint the flags of the command that runs. */
+export const suggest = (hint: Hint | string): string => withWhereabouts(hint, typed);
 
 /** The same for a command that changes a stream of `account`. */
 export const suggestFor = (command: SuggestedCommand, account?: string): string => forAccount(command, typed, account);
