@@ -169,7 +169,7 @@ describe("a restore that replaces a stream and is killed halfway", () => {
     await ended;
     proxy.resume();
     assert.ok((await story.session.api.streamInfo("HALF")).state.messages < contents.messages.length);
-    assert.match((await relight("stream", "info", "HALF")).stderr, /"HALF" is incomplete: .*interrupted/);
+    assert.match((await relight("stream", "info", "HALF")).stderr, /"HALF" is incomplete because .*interrupted/);
     assert.equal((await relight("stream", "backup", "HALF", story.path("half-of-it"))).code, 3);
     // `skip` keeps a stream that exists. This one is a leftover, so it is restored again.
     assert.equal((await relight("stream", "restore", backup("HALF"), "--if-exists", "skip")).code, 0);

@@ -102,7 +102,7 @@ for (const version of versions) {
       );
       const { stdout } = await relight("archive", "verify", rotten);
       assert.match(stdout, /still readable: 766 messages, sequences 1 to 768, 0 consumers\n/);
-      assert.match(stdout, /lost: 2 messages, sequences 6, 100\n/);
+      assert.match(stdout, /2 messages were lost \(sequences 6, 100\)\n/);
     });
 
     it("other commands refuse it without --salvage", async () => {
@@ -197,7 +197,7 @@ for (const version of versions) {
         lines.map(({ seq, data_base64 }) => [seq, Buffer.from(data_base64, "base64").toString("latin1")]),
         good.filter(({ sequence }) => !damaged.includes(sequence)).map(({ sequence, payload }) => [sequence, payload]),
       );
-      assert.match(run.stderr, /lost: 2 messages, sequences 6, 100\n/);
+      assert.match(run.stderr, /2 messages were lost \(sequences 6, 100\)\n/);
     });
 
     it("verify reports what is left of a truncated Relight backup, and how much is lost", async () => {
@@ -211,7 +211,7 @@ for (const version of versions) {
       assert.deepEqual(salvage?.lost, [[left + 1, count]]);
       const run = await relight("archive", "convert", path, story.path("half"), "--salvage");
       assert.equal(run.code, 3, run.stderr);
-      assert.match(run.stdout, new RegExp(`lost: ${count - left} messages, sequences ${left + 1}-${count}`));
+      assert.match(run.stdout, new RegExp(`${count - left} messages were lost \\(sequences ${left + 1}-${count}`));
     });
   });
 }
