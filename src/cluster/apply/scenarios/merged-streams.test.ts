@@ -95,7 +95,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         texts.get(busy)?.push(...(await stop()).map(textOf));
         assert.equal(run.code, 0, run.stdout + run.stderr);
         await assertAll();
-        assert.match(run.stdout, /100 messages, keeping 20 existing messages and 1 newer consumer/);
+        assert.match(run.stdout, /100 messages\. The restore will keep 20 existing messages and 1 newer consumer/);
         assert.deepEqual(await after.consumeAll("since", 120), texts.get(after));
         assert.deepEqual(await empty.consumeAll("since", 100), texts.get(empty));
         assert.equal((await on.homes("AFTER")).length, 3);
