@@ -86,7 +86,7 @@ export class DeletedByAccident {
     if (skipped.length > 0) {
       warnings.push(
         `skipping ${describe(skipped.map(({ key }) => key))} that may have been deleted on purpose, so the data loss will remain unresolved. ` +
-          `To restore the skipped ${entryWord(kind)}s, run relight undo with ${Flag.key} '${allKeysPattern(kind)}'. To accept the loss, use relight release`,
+          `To restore the skipped ${entryWord(kind)}s, run the undo command with ${Flag.key} '${allKeysPattern(kind)}'. To accept the loss, use the release command`,
       );
     }
     return warnings;

@@ -44,7 +44,7 @@ export function mirroredValueWarnings(mirrors: readonly BucketContents[], writes
     const { length } = writes.filter(({ old }) => old?.from === mirror);
     const { name } = mirror.origin.config;
     if (length === 0) return [];
-    const instead = `To revert to a point in time instead, run relight undo with ${Flag.at}`;
+    const instead = `To revert to a point in time instead, run the undo command with ${Flag.at}`;
     return `using ${countText(length, "value")} from mirror "${name}", which is newer than the backup. ${instead}`;
   });
 }
