@@ -170,7 +170,10 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
         await eventually(async () => assert.equal((await story.session.api.streamInfo(name)).state.messages, 850));
         const { manifest } = await comesBack(name, { rolledBackToAckFloor: true });
         assert.equal(manifest.content.messages, 850);
-        assert.match(manifest.notes[0] ?? "", version === "2.14" ? /\(direct-get\)/ : /\(message-get\)/);
+        assert.match(
+          manifest.notes[0] ?? "",
+          version === "2.14" ? /\(method: direct-get\)/ : /\(method: message-get\)/,
+        );
         assert.equal((await readStream(story.nc, name)).info.state.messages, 850);
       }
     });
@@ -183,7 +186,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       await publishAll(story.nc, numbered("FULL", 30));
       await comesBack("LONE", { streamState: ["first_seq", "last_ts"] });
       const { notes } = await comesBack("FULL");
-      assert.match(notes[0] ?? "", /\(message-get\)/);
+      assert.match(notes[0] ?? "", /\(method: message-get\)/);
     });
 
     it("has all remaining messages if others are published and deleted during the backup", async () => {

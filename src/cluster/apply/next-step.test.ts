@@ -57,9 +57,9 @@ describe("the next step", () => {
     for (const { step } of reasons) assert.equal(step, null);
     const texts = reasons.map(({ left }) => left.map(({ text }) => text));
     assert.deepEqual(texts, [
-      ["step peer-remove:n3 is not in the plan file"],
-      ["step peer-remove:n3 was declined"],
-      ["step peer-remove:n3 succeeded, but the problem has recurred"],
+      ['step "peer-remove n3" is not in the plan file'],
+      ['step "peer-remove n3" was declined'],
+      ['step "peer-remove n3" succeeded, but the problem has recurred'],
     ]);
   });
 
@@ -95,7 +95,7 @@ describe("the next step", () => {
     assert.equal(id(step), "restore:APP/TWO");
     assert.deepEqual(
       left.map(({ text }) => text),
-      ["skipped restore:APP/COPY because restore:APP/ONE failed"],
+      ['step "restore APP/COPY" was skipped because step "restore APP/ONE" failed'],
     );
   });
 

@@ -46,7 +46,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
       const way = version === "2.15" ? "direct-get" : "single-direct-get";
       assert.match(
         manifest.notes[0] ?? "",
-        new RegExp(`\\(${way}\\), because the stream has no leader \\(consumers are not included\\)`),
+        new RegExp(`because the stream has no leader \\(consumers are not included\\) \\(method: ${way}\\)`),
       );
 
       await story.session.api.deleteStream("S");

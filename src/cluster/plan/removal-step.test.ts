@@ -104,7 +104,7 @@ describe("the step that removes a server", () => {
           add?.blockers.map(({ code }) => code),
           ["no-room"],
         );
-        assert.match(add?.why ?? "", /Required disk space: (?:1,100,000|200,000) bytes/);
+        assert.match(add?.why ?? "", /Required disk space: (?:1\.05 MiB|195 KiB)/);
         assert.match(
           add?.evidence.join() ?? "",
           /n4: 1,000,000 bytes free, but the stream requires (?:1,100,000|200,000)/,

@@ -206,7 +206,7 @@ describe("a key file", () => {
       const text = typeof content === "string" ? content : JSON.stringify(content);
       assert.throws(
         () => Obfuscator.fromKeyFile(text, path),
-        (error) => isRelightError(error, "BACKUP_INVALID") && error.message.startsWith(path),
+        (error) => isRelightError(error, "BACKUP_INVALID") && error.message.includes(path),
       );
     });
   }

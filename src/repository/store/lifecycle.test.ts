@@ -30,7 +30,11 @@ describe("the lifecycle of a repository's bucket", () => {
       assert.deepEqual(await readLifecycle(store, undefined), { hiddenBecause });
       for (const prefix of ["", "nats", "nats/keys/", "nats/packs/", "nats/snapshots/"]) {
         server.amazon.lifecycle = harmless + lifecycleRule(prefix);
-        assert.match((await readLifecycle(store, undefined))?.expiry?.text ?? "", /rule "tidy up" expires/, prefix);
+        assert.match(
+          (await readLifecycle(store, undefined))?.expiry?.text ?? "",
+          /rule "tidy up" deletes old objects/,
+          prefix,
+        );
       }
     });
   }

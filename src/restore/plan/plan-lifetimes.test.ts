@@ -36,7 +36,7 @@ describe("warnings about the lifetime of restored consumers", () => {
     assert.match(paused("2026-01-03T00:00:00Z"), /will remain paused until 2026-01-03/);
     assert.match(
       paused("2026-01-01T12:00:00Z"),
-      /was paused until 2026-01-01T12:00:00.000Z and will resume delivery immediately/,
+      /was paused until 2026-01-01 12:00:00 UTC and will resume delivery immediately/,
     );
     assert.equal(paused("2025-12-31T00:00:00Z"), "");
   });

@@ -107,6 +107,6 @@ it("names an account whose name reads as one with a domain", async () => {
     "--password",
     "p",
   ];
-  assert.match((await relight(3, "backup", flags)).stdout, /^FAILED +a@b: 1 stream not backed up/m);
+  assert.match((await relight(3, "backup", flags)).stdout, /^FAILED +a@b: failed to back up 1 stream/m);
   await relight(0, "backup", flags, "--exclude", "a@b/*");
 });

@@ -103,7 +103,7 @@ for (const [version, size, ifExists] of testedCases<readonly [string, 1 | 3, str
         (line) =>
           !(
             added.get(/^\w+\/hub\/(\w+)/.exec(line)?.[1] ?? "") &&
-            /did not exist before|stream state|pending/.test(line)
+            /was not there before|stream state|pending/.test(line)
           ),
       );
       assert.deepEqual(differences, [], JSON.stringify(kill));
