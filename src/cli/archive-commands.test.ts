@@ -88,7 +88,7 @@ describe("relight archive", () => {
     assert.match(JSON.stringify(lines[0]?.findings), /at offset \d+ of the compressed data/);
     assert.match(
       (await run("verify", at("damaged"))).stdout,
-      /✗ MIXED: damaged\n {2}✗ .*\n {2}still readable: \d+ messages?, .*\n {2}• .*(?<!no messages )(?:was|were) lost/,
+      /✗ MIXED: damaged\n {2}✗ .*\n {2}still readable: \d+ messages?, .*\n {2}• any messages after .* were lost/,
     );
     const whole = await json("archive-verify", "verify", home);
     assert.deepEqual([whole.code, whole.lines.length], [13, 6]);
@@ -315,7 +315,7 @@ describe("relight archive", () => {
       const { code, lines } = await json(schema, ...args, "--salvage");
       const [summary] = lines as [Json];
       assert.deepEqual([code, summary.exit_code, summary.ok], [3, 3, true]);
-      assert.match(JSON.stringify(summary.notes), /salvage: [^"]*(?<!no messages )(?:was|were) lost/);
+      assert.match(JSON.stringify(summary.notes), /salvage: any messages after the last readable message were lost/);
       assert.ok((summary.salvage as { damages: unknown[] }).damages.length > 0);
     }
     rmSync(at("cut"), { recursive: true });

@@ -123,7 +123,7 @@ describe("a cluster in operator mode", () => {
       const flags = site.flags.map((word) => (word === site.url ? n3.url : word));
       const status = await relight(site, 3, "cluster", "status", ...flags);
       const applied = told(await follow(site, status, "apply", `-r ${repositoryOf(site)}`), 0);
-      for (const path of single) assert.ok(applied.includes(`Restored ${path} to `), applied);
+      for (const path of single) assert.ok(applied.includes(`Restored ${path} from the backup of `), applied);
       assert.doesNotMatch(status + applied, anyKey);
 
       await assertHasOnce(site, "BANK/ORDERS", before[0] ?? []);

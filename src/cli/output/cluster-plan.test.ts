@@ -50,7 +50,7 @@ describe("a plan as text", () => {
       memory: [remembered("ORDERS", ["n1"], { scaledFrom: 3 })],
     });
     assert.match(scaled, /add server capacity/);
-    assert.doesNotMatch(scaled, /without-spare|continue with fewer/);
+    assert.doesNotMatch(scaled, /without-spare|fewer replicas/);
   });
 
   it("shows a few of many steps that differ only in their stream, and counts the others", () => {
