@@ -69,7 +69,8 @@ tests:
               description: &page Run `relight status` or open the web UI for the cause and the next steps.
               runbook: docs/alarms.md
           - exp_labels: { job: nats, kind: no-drill, severity: warning }
-            exp_annotations: { summary: "Relight alarm is active (kind: no-drill)", description: *page, runbook: docs/alarms.md }
+            exp_annotations:
+              { summary: "Relight alarm is active (kind: no-drill)", description: *page, runbook: docs/alarms.md }
       - { alertname: RelightAlarm, eval_time: 7m }
 
   - name: data loss pages once per stream, and not as RelightAlarm too
@@ -84,7 +85,16 @@ tests:
       - eval_time: 5m
         alertname: RelightDataLoss
         exp_alerts:
-          - exp_labels: { job: nats, kind: history, code: vanished, account: AKEY, account_name: APP, stream: ORDERS, severity: critical }
+          - exp_labels:
+              {
+                job: nats,
+                kind: history,
+                code: vanished,
+                account: AKEY,
+                account_name: APP,
+                stream: ORDERS,
+                severity: critical,
+              }
             exp_annotations:
               summary: Data loss in APP/ORDERS
               description: The stream was deleted or has lost messages. Run `relight status` for the restore command.

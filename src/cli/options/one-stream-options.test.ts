@@ -18,5 +18,8 @@ it("a restore that gets the agent's file as --config names --agent-config, befor
     assert.equal(summaryOf(await runRelight(home, ["restore", "latest", ...flags, "--json"])).exit_code, 2);
 
     writeFileSync(file, JSON.stringify({ name: "ORDERS", metadata: { repository: "shop" } }, null, 1));
-    assert.doesNotMatch((await runRelight(home, ["restore", "latest", ...flags])).stderr, /is a Relight configuration file/);
+    assert.doesNotMatch(
+      (await runRelight(home, ["restore", "latest", ...flags])).stderr,
+      /is a Relight configuration file/,
+    );
   }));
