@@ -140,7 +140,7 @@ describe("relight cluster apply", () => {
     assert.equal(misfit.code, 3, misfit.stderr + misfit.stdout);
     assert.match(
       misfit.stdout,
-      /restore:APP\/ONE is not in the plan file\n +The cluster has changed .*Create a new plan\./,
+      /"restore APP\/ONE" is not in the plan file\n +The cluster has changed .*Create a new plan\./,
     );
     assert.deepEqual(await on.session.api.streamNames(), ["ORDERS"]);
   });

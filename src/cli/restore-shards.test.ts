@@ -112,7 +112,7 @@ describe("restores in shards", () => {
       await addPair(story, copy);
       const areBack = await loseStreams(story, ["ORIGIN", "COPY"]);
       const alone = await exits(story, 11, "restore latest --shard 1/2 --wait-for-shards 1s");
-      assert.match(alone.stderr, /failed to restore stream "COPY": .*shard 0\/2 has not started/);
+      assert.match(alone.stderr, /failed to restore stream "COPY": .*Shard 0\/2 has not started/);
       const waiting = startRelight(newHost(story), commandOf(story, "restore latest --shard 1/2"));
       await new Promise((resolve) => {
         waiting.child.stderr?.on("data", (text: string) => text.includes("Waiting for shard") && resolve(text));
