@@ -42,12 +42,20 @@ describe("a recovery during which more goes wrong", () => {
       subjects: ["one.>"],
       placement: { tags: [`node:${living}`] },
     } as unknown as StreamConfig;
+    let isRelaunching = false;
+    const relaunch = (): void => {
+      if (isRelaunching) return;
+      isRelaunching = true;
+      trouble.push(Promise.all(trouble).then(() => on.cluster.node(second).launch()));
+    };
     const outcome = await on.recover(
       { gone: [victim] },
       { backups, maxWaitMs: 120_000 },
       {
         onEvent: (event) => {
           showEvent(event);
+          // A race: if the recovery notices the dead node before it restores TWO, it waits for that node first.
+          if (event.kind === "waiting" && event.step.id === `wait:server:${second}`) relaunch();
           if (event.kind !== "step-ended" || event.step.state !== "done") return;
           const { id } = event.step;
           // A restore that is placed on the dead node leaves another stub.
@@ -56,7 +64,7 @@ describe("a recovery during which more goes wrong", () => {
           if (id === "delete-stub:APP/ONE") trouble.push(eventually(() => on.session.api.createStream(rival)));
           if (id === "delete-stub:APP/TWO")
             trouble.push(Promise.all(trouble).then(() => on.cluster.node(second).kill()));
-          if (id === "restore:APP/TWO") trouble.push(Promise.all(trouble).then(() => on.cluster.node(second).launch()));
+          if (id === "restore:APP/TWO") relaunch();
         },
       },
     );
