@@ -91,7 +91,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       ]);
       assert.equal(json.code, 0, json.stderr + json.stdout);
       assert.match(json.stderr, /again in \d+ s/);
-      assert.match(json.stderr, /created cluster ledger .*ledger$/m);
+      assert.match(json.stderr, /created cluster ledger .*ledger to record stream state$/m);
       const plan = parse(json);
       assert.deepEqual([plan.outlook, plan.complete, plan.steps], ["whole", true, []]);
       const { streams } = JSON.parse(readFileSync(at("ledger"), "utf8")) as Ledger;
@@ -165,7 +165,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       // The wait for a slow election can come first.
       assert.match(
         wait.stdout,
-        new RegExp(`^[12]\\. WAITING {2}wait ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
+        new RegExp(`^[12]\\. WAITING {2}wait for ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
       );
       assert.match(wait.stdout, /^ +Risk: +these streams are unavailable while waiting: APP\/ONE$/m);
       assert.match(wait.stdout, /^This is only a plan\. No changes were made\.$.*^Next steps:\n.*Restart n\d/ms);
@@ -197,7 +197,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       assert.equal(cut.code, 3, cut.stdout);
       assert.match(cut.stdout, /^Note: Skipped backup: .*ONE.*but found 10\b/m);
       assert.match(cut.stdout, /^ +Blocked: .*\[r1-uncovered\]$/m);
-      assert.match(cut.stdout, /^Action required:\n {2}step \d+, peer-remove /m);
+      assert.match(cut.stdout, /^Action required:\n {2}Step \d+ \(peer-remove /m);
       assert.match(
         cut.stdout,
         /--backups <dir> +use the backups in this directory\n +--allow-loss ACCOUNT\/STREAM +continue even if this stream loses messages/,

@@ -67,7 +67,7 @@ describe("relight setup", () => {
 
     await purgeStream(story.nc, "ORDERS", {});
     const undone = await runRelight(story.directory, ["undo", "ORDERS", "--yes"]);
-    assert.ok(undone.stderr.includes(`using ${pathOf("relight.yaml")}`), undone.stderr);
+    assert.ok(undone.stderr.includes(`using settings from ${pathOf("relight.yaml")}`), undone.stderr);
     assert.equal((await story.session.api.streamInfo("ORDERS")).state.messages, 64);
 
     assert.match(String(written["relight.yaml"]), /^site: \S+$/m);
