@@ -54,7 +54,12 @@ describe("a stream that cannot be extracted", () => {
     await using server = await LocalServer.start({ version: "2.15" });
     const { storeDirectory } = server;
     const before = await treeOf(storeDirectory);
-    await isRefused(extractArchive(stored, { storeDirectory }), "RESTORE_REFUSED", "in-use", /process \d+\) uses/);
+    await isRefused(
+      extractArchive(stored, { storeDirectory }),
+      "RESTORE_REFUSED",
+      "in-use",
+      /is in use by nats-server.* \(PID \d+/,
+    );
     assert.deepEqual(await treeOf(storeDirectory), before);
     await server.terminate("SIGTERM");
     await extractArchive(stored, { storeDirectory });

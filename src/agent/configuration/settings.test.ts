@@ -142,9 +142,9 @@ describe("the agent's configuration", () => {
         "targets: RPO 2 days",
         'backup: cron "0 3 * * *", next runs at 2030-01-02 03:00:00 and 2030-01-03 03:00:00 (Asia/Tokyo)',
         "verify: disabled",
-        "drill: every 30 days",
-        "retention: every day; keeps all backups for 6 minutes and one per day for 30 days",
-        "copy far: every day; keeps all backups for 180 days",
+        "drill: runs every 30 days",
+        "retention: runs every day and keeps all backups for 6 minutes and one per day for 30 days",
+        "copy far: runs every day and keeps all backups for 180 days",
       ],
     );
     assert.match(settings.warnings.join("\n"), /^.*:5:16: "1M" means 30 days.*\n.*:6:26: "6m" means 6 minutes.*$/);

@@ -113,7 +113,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
     it("CV-07: reads a stream's only copy only if it is named, because reading a damaged block loses the messages after it", async () => {
       const one = streamOf(await verify(), "ONE");
       assert.equal(one.verdict, "unproven");
-      assert.match(one.reason, /--stream .*relight stream backup /);
+      assert.match(one.reason, /--stream\. .*relight stream backup /);
       assert.equal(one.content, null);
     });
 
@@ -266,7 +266,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
           assert.equal(read, messages - 2 - sequencesIn(unreadable));
         }
       }
-      assert.match(reason, new RegExp(`^${node.name}: [\\d,]+ messages? unreadable; intact on n\\d, n\\d$`));
+      assert.match(reason, new RegExp(`^${node.name}: [\\d,]+ messages? unreadable \\(intact on n\\d, n\\d\\)$`));
       await onlyItsOwnConsumers();
       damaged = node;
     });
