@@ -54,7 +54,7 @@ for (const version of testedCases(["2.12"], "2.10")) {
       );
       assert.match(
         (await scene.relight(1, "undo", "ORDERS", "--append", "--yes")).stderr,
-        /append cannot rewind consumer "ship"/,
+        /consumer "ship" would skip messages, because an append cannot rewind/,
       );
       await scene.relight(0, "undo", "ORDERS", "--yes");
       // No backup has seen it acknowledge 21 to 30.

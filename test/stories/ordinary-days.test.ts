@@ -97,7 +97,7 @@ it("a restore of all streams creates one whose messages have all expired, with i
   await stage.expect(0, "backup");
   await jsRequest(stage.nc, "STREAM.DELETE.BRIEF");
   assert.match(await stage.expect(1, "restore", "latest", "BRIEF"), /--lift-max-age/);
-  assert.match(await stage.expect(0, "restore", "latest"), /max_age will delete 5 of 5/);
+  assert.match(await stage.expect(0, "restore", "latest"), /max_age will delete all 5/);
   await jsRequest(stage.nc, "CONSUMER.INFO.BRIEF.work");
 });
 

@@ -124,7 +124,7 @@ describe("restores that would fail or lose something are refused before anything
         assertRefused(
           await restore(story, directory, { config }),
           "max-age",
-          /40 of 40 messages .* leaving the stream empty/,
+          /all 40 messages .* leaving the stream empty/,
         );
         assert.equal(await story.session.api.findStream("AGED"), undefined);
       }
