@@ -76,7 +76,7 @@ describe("account restore --update-streams", () => {
     await publishAll(nc, [{ subject: "a", payload: "1" }]);
     const update = ["account", "restore", story.path("all"), "--update-streams"];
     const refused = await run(...update, "--yes");
-    assert.match(refused.stderr, /retention: "limits" → "workqueue"\n.*stream_A\.json/);
+    assert.match(refused.stderr, /retention: "limits" → "workqueue"\)\n.*stream_A\.json/);
     assert.equal((await run("stream", "backup", "A", story.path("now"))).code, 0);
     const settings = ["--config", story.path("all/stream_A.json"), "--if-exists", "replace"];
     const replaced = await run("stream", "restore", story.path("now"), ...settings);
