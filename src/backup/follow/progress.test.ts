@@ -102,7 +102,9 @@ describe("a follower whose snapshot of a new stream does not get on", () => {
     const ended = follower.stop();
     await new Promise(setImmediate);
     follower.runOut();
-    await assert.rejects(ended, { message: /latest changes to .*\$G\/BIG: a snapshot of the stream is still running/ });
+    await assert.rejects(ended, {
+      message: /latest changes to .*\$G\/BIG\. Cause: a snapshot of the stream is still running/,
+    });
     released.resolve();
   });
 

@@ -88,7 +88,7 @@ describe("the purge of a queue, with its audit event", () => {
     const text = `JOBS was purged at ${event.at.slice(11, 19)} UTC by user "deploy": 93 messages removed`;
     assert.ok(status.stdout.replace(/\s+/g, " ").includes(text), status.stdout);
     assert.ok((await relight(story, "undo")).stdout.replace(/\s+/g, " ").includes(text));
-    assert.match(await undo(story), /JOBS: (at least )?3 messages written/);
+    assert.match(await undo(story), /JOBS: lost (at least )?3 messages written/);
     assert.equal((await story.server.session.api.streamInfo("JOBS")).state.messages, 95);
     assert.deepEqual((await story.backUp()).losses, []);
   });
