@@ -116,7 +116,7 @@ describe("relight archive with paths other than a backup's directory", () => {
       "--dry-run",
     );
     assert.equal(one.code, 0, one.stderr);
-    assert.match(one.stdout, /^Would keep \d+ of \d+ messages of stream "MIXED", sequences \d+ to \d+/);
+    assert.match(one.stdout, /^Would keep \d+ of \d+ messages from stream "MIXED" \(sequences \d+ to \d+/);
     assert.match(one.stdout, /\nNothing was written\n$/);
     mkdirSync(at("all"));
     for (const name of ["v1", "kv"]) {

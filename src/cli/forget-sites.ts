@@ -108,7 +108,7 @@ export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlag
   if (configured === null) throw noPolicy();
   const hint = configured
     ? hintWith`Preview the configured policy: ${preview}\n         Apply it: ${applyCommand(configured)}`
-    : hintWith`To preview the retention policy recorded in the repository, if any, run: ${preview}. Otherwise specify a policy, for example: ${exampleCommand()}`;
+    : hintWith`To preview the repository's recorded retention policy, run: ${preview}\n         Or specify a policy, for example: ${exampleCommand()}`;
   throw new RelightError("USAGE", `no ${Flag.keep} option specified`, { hint });
 }
 

@@ -98,8 +98,8 @@ function itReadsSamples(directory: string, { knowsSites }: { readonly knowsSites
     const request = sketchRequest({ servers: three });
     const { steps } = planCluster({ ...request, ledger: mergeLedger(ledger, request.clusterState) });
     const said = JSON.stringify(steps);
-    assert.match(said, /APP\/AUDIT[^"]* sequence is 12/);
-    assert.match(said, /APP\/ORDERS[^"]* sequence is 20/);
+    assert.match(said, /APP\/AUDIT[^"]* sequence of the stream: 12\)/);
+    assert.match(said, /APP\/ORDERS[^"]* sequence of the stream: 20\)/);
   });
 }
 

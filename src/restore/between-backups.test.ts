@@ -100,7 +100,7 @@ describe("a time between two backups", () => {
     await sleep(20);
     await story.backUp();
     await assert.rejects(warningsAt(beforeCreation), { code: "STREAM_NOT_FOUND" });
-    assert.match(await warningsAt(beforeBackup), /the oldest backup is from/);
+    assert.match(await warningsAt(beforeBackup), /the time of the oldest backup/);
     assert.match(await warningsAt(beforePurge), /up to 5 messages may be missing/);
     assert.match(await warningsAt("2100-01-01T00:00:00Z"), /the last backup is from/);
   });

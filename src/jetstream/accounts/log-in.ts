@@ -54,7 +54,7 @@ async function requireAccount({ api }: Session, identity: string): Promise<void>
   if (landed === undefined) {
     throw new RelightError("NO_CREDENTIALS", "cannot verify which account the user is connected to", {
       context: { isUnproven: true },
-      hint: `Grant the user publish permission on ${mayHaveCallout(api) ? "$SYS.REQ.USER.INFO" : "$SYS.REQ.ACCOUNT.PING.STATZ"}. Relight needs this permission to confirm which account the user belongs to.`,
+      hint: `Grant the user publish permission on ${mayHaveCallout(api) ? "$SYS.REQ.USER.INFO" : "$SYS.REQ.ACCOUNT.PING.STATZ"}. Relight must confirm the user's account, because credentials can be mixed up and auth callout can assign another account.`,
     });
   }
   const reached = accountIdentity(landed, splitIdentity(named).domain);

@@ -102,7 +102,7 @@ describe("the last backup of a stream that is no longer there", () => {
     await story.forgetAll();
     assert.deepEqual([(await story.repository.snapshots()).length, first?.id], [2, id]);
     assert.equal(await releaseSnapshot(story.repository, id.slice(0, 20)), id);
-    await assert.rejects(releaseSnapshot(story.repository, id), /is held/);
+    await assert.rejects(releaseSnapshot(story.repository, id), /no snapshot on hold/);
     await story.forgetAll();
     assert.equal((await story.repository.snapshots()).length, 1);
   });

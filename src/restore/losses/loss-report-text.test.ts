@@ -69,7 +69,7 @@ describe("the summary of a restore", () => {
     const text = linesOf({ onlyInBackup: [...others, ...last] }).join("\n");
     assert.match(
       text,
-      /backup\):\n {2}BAD: restore failed \(see the errors above\)\.\n {2}ORDERS: 1,800 .*Also affected: S4, S5 and S6/s,
+      /backup\):\n {2}BAD: not restored \(see above for the reason\)\.\n {2}ORDERS: 1,800 .*Also affected: S4, S5 and S6/s,
     );
   });
 

@@ -59,7 +59,7 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
   const more = [...new Set(others.slice(shownStreams).map(nameOf))];
   return [
     ...(failed.length > 0
-      ? [{ text: `${shortNameList(failed.map(nameOf))}: restore failed (see the errors above).` }]
+      ? [{ text: `${shortNameList(failed.map(nameOf))}: not restored (see above for the reason).` }]
       : []),
     ...others.slice(0, shownStreams).flatMap((one) => {
       const [what, toGet] = inBackupSentences(one);
