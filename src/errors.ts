@@ -38,7 +38,7 @@ interface CatalogueEntry {
 const entries = {
   USAGE: {
     exit: ExitCode.usage,
-    meaning: "Invalid command line or library option.",
+    meaning: "Invalid argument or option.",
     hint: "Run the command with --help to see its options.",
   },
   CANCELLED: {
@@ -92,7 +92,7 @@ const entries = {
     exit: ExitCode.usage,
     meaning:
       "The user or account has a post-quantum key (nats-server 2.15.4), which Relight does not support for signing.",
-    hint: "Use an Ed25519 user key or account signing key for Relight. The account's other keys do not need to change.",
+    hint: "Relight requires an Ed25519 user key or account signing key. You do not need to change the account's other keys.",
   },
   NO_CREDENTIALS: {
     exit: ExitCode.unreachable,

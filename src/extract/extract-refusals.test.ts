@@ -168,7 +168,12 @@ describe("a stream that cannot be extracted", () => {
     const plan = planExtract(source, await observeStore(storeDirectory, "$G"), {}, undefined);
     await server.launch();
     const before = await treeOf(storeDirectory);
-    await isRefused(executeExtract(plan, { source: new DirectorySource(stored) }), "RESTORE_REFUSED", "in-use", /is in use by/);
+    await isRefused(
+      executeExtract(plan, { source: new DirectorySource(stored) }),
+      "RESTORE_REFUSED",
+      "in-use",
+      /is in use by/,
+    );
     assert.deepEqual(await treeOf(storeDirectory), before);
   });
 });

@@ -98,7 +98,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined && state.start === undefined) {
-    const lost = `the stream lost messages before this backup was taken. To restore them too, pass ${Flag.ifExists} merge. To use the last backup before the loss instead, pass ${Flag.at} ${beforeLoss}`;
+    const lost = `the stream lost messages before this backup was taken. To also restore the lost messages from earlier backups, pass ${Flag.ifExists} merge. To use the last backup before the loss instead, pass ${Flag.at} ${beforeLoss}`;
     return [...momentWarnings(state, reader), lost];
   }
   const { record, between } = reader;

@@ -212,7 +212,11 @@ export const promiseKeys = {
 const webKeys = {
   users_file: formerly(
     "sign in",
-    optional(of.path, "users", "File of users who can sign in. Add a user with `relight web user alice >> users`."),
+    optional(
+      of.path,
+      "users",
+      "File that lists the web UI's users. To add one, append the output of `relight web user NAME`.",
+    ),
   ),
   allow: optional(
     list(of.change),

@@ -170,7 +170,10 @@ function targetFormat({ to }: Flags, version: string | undefined): TargetFormat 
     const serverVersion =
       version === undefined ? undefined : parseServerVersion(/^v?\d+\.\d+$/.test(version) ? `${version}.0` : version);
     if (!serverVersion) {
-      throw new RelightError("USAGE", `${Flag.toFormat} dir-for-server requires a server version, e.g. 2.10 or 2.14.6`);
+      throw new RelightError(
+        "USAGE",
+        `${Flag.toFormat} dir-for-server requires a server version, e.g. ${Flag.toFormat} dir-for-server 2.14.6`,
+      );
     }
     return { serverVersion };
   }

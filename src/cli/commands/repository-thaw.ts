@@ -60,7 +60,8 @@ export function registerThaw(parent: Command): void {
           printText(
             `${dryRun ? "Would thaw" : "Started thawing"}: ${sizeOf(begun)}\nStill thawing: ${sizeOf(thawing)}\n`,
           );
-          if (!dryRun) printText("Thawing takes hours. Rerun this command to check progress.\n");
+          if (!dryRun)
+            printText("Retrieval from archive storage can take several hours. Rerun this command to check progress.\n");
         },
         json: (thaw, exitCode) => printSummary("thaw", exitCode, { dry_run: dryRun, ...thaw }),
       },

@@ -53,7 +53,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   if (done.some(({ safetySnapshot }) => safetySnapshot))
     printText(
       suggest(
-        hintWith`  Saved the previous state as snapshots, held for ${String(safetyHoldDays)} days. To list them: ${suggested`relight snapshots`}\n`,
+        hintWith`  Saved the previous state of these streams in safety snapshots, which are kept for ${String(safetyHoldDays)} days. To list them: ${suggested`relight snapshots`}\n`,
       ),
     );
 }

@@ -142,7 +142,7 @@ export const repositoryFlags = {
   writeOnly: { name: "--write-only", help: "create a key that can write and list backups, but cannot read messages" },
   removeOthers: {
     name: "--remove-others",
-    help: "remove the repository's other keys (they cannot decrypt backups made after the rotation)",
+    help: "remove all other keys; even if kept, they could not decrypt backups made after the rotation",
   },
   toRepository: { name: "--to", value: "<location>", help: "destination repository" },
   toPasswordFile: {

@@ -46,7 +46,7 @@ export const restoreFlags = {
   },
   dropPlacement: {
     name: "--drop-placement",
-    help: "ignore the backup's placement tags and cluster; use --tag and --cluster to override them",
+    help: "discard the placement (tags and cluster) saved in the backup; set a new placement with --tag and --cluster",
   },
   ifExists: {
     name: "--if-exists",

@@ -169,7 +169,7 @@ export class Replacement implements SwapContent {
 }
 
 const lateNote = (messages: number): string =>
-  `the restored stream does not include ${countText(messages, "message")} published while the restore was being prepared. The safety backup contains any that the old stream still stored`;
+  `the restored stream does not include ${countText(messages, "message")} published while the restore was being prepared. They are in the safety backup, unless the old stream had already removed them`;
 
 const rivalNote = ({ messages, place }: SavedStream): string =>
   `another client recreated the stream during the restore. The recreated stream (${countText(messages, "message")}) was saved in ${placeText(place)}`;

@@ -31,7 +31,9 @@ export class SubjectProof {
   /** What is unknown, for the result. */
   get notes(): readonly string[] {
     if (this.#unread.size === 0) return [];
-    return [`cannot check for subject mappings on ${shortNameList([...this.#unread])}: no message could be read back`];
+    return [
+      `cannot check for subject mappings on ${shortNameList([...this.#unread])}, because the check requires reading a stored message and none could be read`,
+    ];
   }
 
   /** Reads a stored message back. A worker may have taken it already. Throws RESTORE_FAILED if it has another subject. */

@@ -190,7 +190,7 @@ const withoutRoom = ({ removedAgain }: MergePlan): MergePlan["removedAgain"] =>
 const takenLines = ({ fromCopies }: MergePlan): string[] =>
   fromCopies.map(
     ({ stream, messages }) =>
-      `Includes ${countText(messages, "message")} from stream "${stream}" (missing from the backup).`,
+      `Includes ${countText(messages, "message")} copied from stream "${stream}", because the backup does not contain them.`,
   );
 
 function stayingLines(
