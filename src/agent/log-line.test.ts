@@ -11,6 +11,11 @@ it("a text log has one line per event, whatever the text and the hint contain", 
   assert.equal(line, "2027-01-02 03:04:05 UTC  FAILED  failed: first; second  hint: Fix it. Retry.\n");
 });
 
+it("a text log tells a warning from a critical alarm", () => {
+  assert.match(logLineText({ kind: "alarm", at, text: "t", level: "warn" }), / WARN /);
+  assert.match(logLineText({ kind: "alarm", at, text: "t", level: "error" }), / ALARM /);
+});
+
 it("a JSON log line keeps its released fields, and adds a level and details", () => {
   const details = { account: "APP", stream: "ORDERS", durationMs: 12, bytes: 34 };
   assert.deepEqual(logLineJson({ kind: "backup", at, text: "t", hint: "h", ...details }), {

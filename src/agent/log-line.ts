@@ -32,8 +32,10 @@ export function logLineJson({ kind, at, level, ...fields }: AgentEvent): LogLine
 }
 
 /** One line of the text log, with its line break. Log collectors treat every line as an event. */
-export function logLineText({ kind, at, text, hint, failed }: AgentEvent): string {
-  const status = failed ? "FAILED" : (statusLabels[kind] ?? "ok");
+export function logLineText({ kind, at, text, hint, failed, level }: AgentEvent): string {
+  const isWarningAlarm = kind === "alarm" && level === "warn";
+  const label = isWarningAlarm ? "WARN" : (statusLabels[kind] ?? "ok");
+  const status = failed ? "FAILED" : label;
   const suffix = hint ? `  hint: ${joinLines(hint)}` : "";
   return `${timeText(at)}  ${status.padEnd(6)}  ${joinLines(text)}${suffix}\n`;
 }

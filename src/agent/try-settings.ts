@@ -91,9 +91,8 @@ export async function trySettings(
   const attempts: Attempt[] = [];
   if (patterns.length > 0) attempts.push(["stream names", async () => tryNames(patterns, named)]);
   if (exclude.length > 0) {
-    // This never fails, because a stream that is left out may not exist yet.
     const excluded = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
-    attempts.push(["exclude", async () => [`${excluded} excluded`, ...nearMisses(exclude, named)].join("; ")]);
+    attempts.push(["exclude", async () => [`${excluded} excluded`, ...tryExcludes(exclude, named)].join("; ")]);
   }
   const system = site?.systemCreds ? "system creds" : "system context";
   // An account whose user is refused has not been left out.
@@ -217,6 +216,16 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
     message + didYouMean(unused.find((one) => !one.includes("*")) ?? "", found),
     { hint: "Check the stream names under `include` and `targets` in the configuration file." },
   );
+}
+
+/** A name that matches nothing may be for a future stream, unless it has a comma: that is a list without brackets. */
+function tryExcludes(patterns: readonly string[], found: readonly Found[]): readonly string[] {
+  const list = patterns.find((pattern) => pattern.includes(",") && !found.some(streamMatcher([pattern])));
+  if (list === undefined) return nearMisses(patterns, found);
+  const names = list.split(",").filter(Boolean);
+  throw new RelightError("STREAM_NOT_FOUND", `"${list}" is a single pattern, and it matches no stream`, {
+    hint: `To exclude several streams, use a YAML list: ${JSON.stringify(names)}`,
+  });
 }
 
 /** Only a warning, because the rules may be for a stream that is deleted, or not yet created. */

@@ -53,8 +53,9 @@ describe("relight agent --check", () => {
     await createStream(session.api.connection, { name: "ORDERS" });
     const file = story.server.path("relight.yaml");
     const lines = ["repository: repository", "listen: 0", "streams: [ORDERS, PAYMNTS]", "alarms: {subject: alarms}"];
-    writeFileSync(file, [`server: ${strict.url}`, ...lines].join("\n"));
+    writeFileSync(file, [`server: ${strict.url}`, "exclude: TMP_*,LOGS", ...lines].join("\n"));
     const { stdout } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+    assert.match(stdout, /FAILED {2}exclude: /);
     assert.match(stdout, /FAILED {2}stream names: no stream matches PAYMNTS\n/);
     assert.match(stdout, /FAILED {2}alarm subject: permission denied: the user cannot publish to "alarms"/);
   });

@@ -7,7 +7,7 @@ import { terminalText } from "./output/print-text.ts";
 export async function askSecret(question: string, variable = "RELIGHT_PASSWORD", hint?: string): Promise<string> {
   if (!process.stdin.isTTY) {
     throw new RelightError("USAGE", "a password is required, but stdin is not a terminal", {
-      hint: hint ?? `Set ${variable}, or specify a password file (see --help).`,
+      hint: hint ?? `Set ${variable}_FILE or ${variable}.`,
     });
   }
   process.stderr.write(terminalText(question));

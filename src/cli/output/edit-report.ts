@@ -60,7 +60,7 @@ function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, sou
   const range = ` (${sequenceRangeText(report.firstSequence, lastMessage)}, ${formatBytes(report.bytes)})`;
   const lines = [
     `${directory === undefined ? "Would keep" : "Kept"} ${groupDigits(messages)} of ` +
-      `${countText(report.sourceMessages, "message")} from stream "${source}"${messages > 0 ? range : ""}` +
+      `${countText(report.sourceMessages, "message")}${source === "" ? "" : ` from stream "${source}"`}${messages > 0 ? range : ""}` +
       (lastSequence > lastMessage ? `. The stream's last sequence is ${lastSequence}` : ""),
   ];
   for (const [reason, count] of Object.entries(report.dropped)) {
