@@ -49,7 +49,7 @@ describe("sites whose names do not tell them apart", () => {
     const { prod, staging } = await twins(shared);
     assert.match(
       await shared.ends(16, staging, "backup"),
-      /relight site move nats-0 --to nats-0-2 .*relight site keep nats-0 /,
+      /relight site keep nats-0 .*relight site move nats-0 --to nats-0-2 /,
     );
     await shared.ends(16, staging, "undo ORDERS --yes");
     assert.match(await shared.ends(0, prod, "backup"), /two sets of servers claim to be site nats-0/);

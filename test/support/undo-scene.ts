@@ -62,6 +62,9 @@ export class UndoScene {
     return texts;
   }
 
+  /** The messages of `keepPublishing` that got no answer. The stream may or may not have stored them. */
+  readonly unanswered = new Set<string>();
+
   /** Publishes without a pause until it is stopped, and then returns the acknowledgements in their order. */
   keepPublishing(pauseMs = 2): () => Promise<{ readonly text: string; readonly seq: number }[]> {
     const acknowledged: { readonly text: string; readonly seq: number }[] = [];
@@ -72,6 +75,7 @@ export class UndoScene {
         const answer = await this.nc.request(`${this.name}.a`, text, { timeout: 2_000 }).catch(() => undefined);
         const { seq, error } = answer?.json<{ seq?: number; error?: unknown }>() ?? {};
         if (seq && !error) acknowledged.push({ text, seq });
+        if (answer === undefined) this.unanswered.add(text);
         await sleep(pauseMs);
       }
     })();

@@ -39,7 +39,10 @@ async function goodDay(on: RecoveryCluster, names: readonly string[], config: Re
   await backUp();
   await on.goodDay();
   const assertAll = async (): Promise<void> => {
-    for (const scene of scenes) assert.deepEqual(await scene.texts(), texts.get(scene), scene.name);
+    for (const scene of scenes) {
+      const acknowledged = (await scene.texts()).filter((text) => !scene.unanswered.has(text));
+      assert.deepEqual(acknowledged, texts.get(scene), scene.name);
+    }
   };
   return { repository, scenes, texts, publish, backUp, assertAll };
 }
