@@ -123,7 +123,7 @@ describe("relight archive convert of an account's backup", () => {
     const { code, stderr, stdout } = await run("archive", "convert", half, at("rest"));
     assert.deepEqual([code, (await readdir(at("rest"))).sort()], [3, ["KV_users", "ORDERS"]]);
     assert.match(stderr, /stream_KV_users\.json: not a configuration backup file/);
-    assert.match(stdout, /^✓ ORDERS: 297 messages, 1 consumer \(v1 archive\)/m);
+    assert.match(stdout, /^✓ ORDERS: 297 messages, 1 consumer, v1/m);
     const renamed = await run("archive", "convert", at("all"), at("never"), "--rename", "X");
     assert.deepEqual([renamed.code, /--as requires a single stream/.test(renamed.stderr)], [2, true]);
   });

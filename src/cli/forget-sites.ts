@@ -108,7 +108,7 @@ export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlag
   if (configured === null) throw noPolicy();
   const hint = configured
     ? hintWith`Preview the configured policy: ${preview}\n         Apply it: ${applyCommand(configured)}`
-    : hintWith`To preview the repository's recorded retention policy, run: ${preview}\n         Or specify a policy, for example: ${exampleCommand()}`;
+    : hintWith`Specify a policy, for example: ${exampleCommand()}\n         If the repository has a recorded policy, pass only ${Flag.dryRun} to preview it.`;
   throw new RelightError("USAGE", `no ${Flag.keep} option specified`, { hint });
 }
 

@@ -133,9 +133,8 @@ describe("a suggested command works when it is pasted", () => {
     ];
     for (const [code, ...args] of mistakes) {
       const commands = await typed(code, ...args);
-      // Without a policy, forget suggests a preview and an example.
-      assert.equal(commands.length, args[0] === "forget" ? 2 : 1, args.join(" "));
-      for (const command of commands) await paste(command);
+      assert.equal(commands.length, 1, args.join(" "));
+      await paste(commands[0]);
     }
     await typed(0, "restore", "0s ago", "PURGED", "--as", "AGO");
     assert.deepEqual([await count("COPY"), await count("AGO")], [20, 25]);
