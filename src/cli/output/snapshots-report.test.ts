@@ -17,8 +17,8 @@ const annotated = { ...plain, expiredStreams: 12, differing: ["APP/ORDERS", "APP
 const sharded = { ...annotated, shard: { index: 10, count: 16 }, messages: 123_456_789 };
 
 for (const [name, snapshot] of Object.entries({ plain, annotated, sharded })) {
-  it(`fits ${name} snapshots into 80 columns when piped`, () => {
-    const lines = renderSnapshots([snapshot], Date.parse("2026-12-19T03:00:00Z")).split("\n");
+  it(`fits ${name} snapshots into a terminal of 80 columns`, () => {
+    const lines = renderSnapshots([snapshot], Date.parse("2026-12-19T03:00:00Z"), 80).split("\n");
     assert.ok(lines[2]?.startsWith(`${plain.id}  `));
     assert.deepEqual(
       lines.filter((line) => line.length > 80),

@@ -65,7 +65,7 @@ async function printList(
   if (older > 0) printText(`${countText(older, "older snapshot")} not shown. Use ${Flag.all} to list all.\n`);
   const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
   if (emptied) printMessage(`No snapshots found. ${suggest(emptied)}\n`);
-  if (holds.length > 0) printText(`\n${renderHolds(holds, listWidth())}`);
+  if (holds.length > 0) printText(`\n${renderHolds(holds, terminalWidth())}`);
   const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));
   if (log)
     printText(
@@ -78,13 +78,7 @@ async function printList(
   }
 }
 
-/** Piped output often ends up in a pager, a ticket or a chat, so it gets the width of a standard terminal. */
-function listWidth(): number {
-  const width = terminalWidth();
-  return Number.isFinite(width) ? width : 80;
-}
-
-export function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
+export function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number, width = terminalWidth()): string {
   const hasShards = snapshots.some(({ shard }) => shard);
   const rows = snapshots.map((snapshot) => {
     const { id, shard, finished, streams, messages, addedBytes } = snapshot;
@@ -107,7 +101,7 @@ export function renderSnapshots(snapshots: readonly ListedSnapshot[], now: numbe
     snapshots[0]?.messages === undefined ? "Streams" : "Messages",
     { title: "Added", dropOrder: 2 },
   ];
-  return renderTable([...columns, "Notes"], rows, listWidth());
+  return renderTable([...columns, "Notes"], rows, width);
 }
 
 function renderNotes({ hold, expiredStreams, unexpected, differing, isSetAside }: ListedSnapshot): string {
