@@ -9,7 +9,7 @@ import { isRepeatable, suggested } from "./shell-command.ts";
 export interface Whereabouts {
   readonly repository: readonly string[];
   readonly connection: readonly string[];
-  /** Set if the command connects to several accounts, each with its own flags. `connection` leads only to the first. */
+  /** Set if hints may be for several accounts: the flags known to lead to each. `connection` leads to only one. */
   readonly connectionsByAccount?: ReadonlyMap<string, readonly string[]> | undefined;
   /** In a cluster command: all flags of "relight cluster plan" and the like, by the command's last word. */
   readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
@@ -91,9 +91,16 @@ export function forAccount(command: SuggestedCommand, whereabouts: Whereabouts, 
   const { words } = command;
   const hasSeveralAccounts = (whereabouts.site ?? []).length > 0 || whereabouts.account !== undefined;
   if (!hasSeveralAccounts || words[1] !== "stream") return withWhereabouts([command], whereabouts);
-  const context = [Flag.context, `<context of ${account ? `account ${account}` : "its account"}>`];
-  return withWhereabouts([{ ...command, words: [...words, ...context] }], { ...whereabouts, site: [] });
+  return withWhereabouts([{ ...command, words: [...words, ...contextPlaceholder(account)] }], {
+    ...whereabouts,
+    site: [],
+  });
 }
+
+const contextPlaceholder = (account: string | undefined): readonly string[] => [
+  Flag.context,
+  `<context of ${account ? `account ${account}` : "its account"}>`,
+];
 
 /** Whether the flags of a site can open one account by its name. */
 const hasWayIn = (site: readonly string[]): boolean =>
@@ -148,7 +155,7 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
   let placeholder: readonly string[] = [];
   if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
     const connection = connectionFor(words, whereabouts);
-    if (connection === undefined) placeholder = [Flag.context, `<context of account ${accountIn(words)}>`];
+    if (connection === undefined) placeholder = contextPlaceholder(accountIn(words));
     else typed.push(...connection);
   }
   if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
@@ -172,8 +179,11 @@ function connectionFor(words: readonly string[], whereabouts: Whereabouts): read
   if (connectionsByAccount === undefined) return connection;
   const account = accountIn(words);
   const onlyPassesOn = passingOn.includes(words[1] ?? "");
-  if (account === undefined) return onlyPassesOn ? [] : connection;
-  return connectionsByAccount.get(account) ?? (onlyPassesOn ? [] : undefined);
+  if (account !== undefined) return connectionsByAccount.get(account) ?? (onlyPassesOn ? [] : undefined);
+  if (onlyPassesOn) return [];
+  // An incident's ID selects streams without naming their account.
+  const restoresIncident = words.includes(Flag.lost) && !words.includes(Flag.allAccounts);
+  return restoresIncident ? undefined : connection;
 }
 
 /** Each flag with its values. */

@@ -11,6 +11,7 @@ import { releaseJson } from "../../results/repository-json.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { flagOption } from "../options/flag-option.ts";
+import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -85,7 +86,11 @@ export function registerRelease(parent: Command): void {
             call: async () => {
               if (wanted === undefined)
                 throw new RelightError("USAGE", `specify a snapshot, a stream, or ${Flag.lost} with an incident ID`);
-              return await release(await openRepository(flags), wanted, dryRun);
+              const repository = await openRepository(flags);
+              const released = await release(repository, wanted, dryRun);
+              if (dryRun && "entry" in released)
+                await withholdAmbiguousConnection(command, [repository], [released.entry.account]);
+              return released;
             },
             renderer: {
               text: (released) =>
@@ -124,6 +129,7 @@ function releaseIncident(
       const { streamsToRelease } = await import("../../maintenance/overview/lost-streams.ts");
       const { planReleases, releaseStreams } = await import("../../maintenance/release/release-stream.ts");
       const repository = await openRepository(flags);
+      await withholdAmbiguousConnection(command, [repository]);
       const keys = await streamsToRelease(repository, lost, among);
       return await (dryRun ? planReleases(repository, keys) : releaseStreams(repository, keys, { tool }));
     },
@@ -135,11 +141,17 @@ function releaseIncident(
         printText(
           `${dryRun ? "Would apply normal retention" : "Normal retention applies"} again to the backups of ${what}: ${names}\n`,
         );
+        printClearedAlarms(plans.length === 1 ? names : "these streams", dryRun);
       },
       json: (plans, exitCode) =>
         printSummary("release", exitCode, { dry_run: dryRun, streams: plans.map(releaseJson) }),
     },
   });
+}
+
+/** An excluded stream, or one that was restored, has backups to release but no alarm. */
+function printClearedAlarms(streams: string, dryRun: boolean): void {
+  printText(`${dryRun ? "Would clear" : "Cleared"} any data loss alarms for ${streams}.\n`);
 }
 
 function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {
@@ -163,6 +175,7 @@ function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dr
       `  Backup of ${timeText(takenAt)} (${countText(messages, "message")}), kept because ${reason.replace(/^it /, "the stream ")}\n`,
     );
   }
+  printClearedAlarms(keyOf(entry), dryRun);
   const restore = suggested`relight restore latest ${account}/${stream} --at ${kept[0]?.takenAt} --as ${isGone ? undefined : `${stream}_BEFORE`}`;
   printText(
     dryRun

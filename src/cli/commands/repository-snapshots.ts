@@ -5,6 +5,7 @@ import type { OfSite } from "../../repository/repository.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { flagOption } from "../options/flag-option.ts";
+import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { isSnapshotName, snapshotName } from "../options/moments.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -48,6 +49,7 @@ export function registerSnapshots(parent: Command): void {
       call: async () => {
         const { listSnapshots } = await import("../../maintenance/inspect/list-snapshots.ts");
         const { sites, areMany, showsNames } = await openSites(flags);
+        await withholdAmbiguousConnection(command, sites);
         const last = flags.limit ?? (process.stdout.isTTY && !flags.all && !flags.json ? shownOnTerminal : undefined);
         const list = async (repository: OfSite) => ({
           ...(await listSnapshots(repository, streams, last)),
@@ -94,6 +96,7 @@ function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowS
     call: async () => {
       const { describeSnapshot } = await import("../../maintenance/inspect/describe-snapshot.ts");
       const { sites, areMany, showsNames } = await openSites(flags);
+      await withholdAmbiguousConnection(command, sites);
       const describe = async (repository: OfSite) => ({
         ...(await describeSnapshot(repository, { snapshot, at })),
         repository,

@@ -13,6 +13,8 @@ import type { Context } from "../../system/context.ts";
 import { countText, foldByCause, shortNameList, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
+import { titleOf } from "../../web/server/documents/problems.ts";
+import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { enterSite, type OpenSites, openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
@@ -62,11 +64,17 @@ export function registerStatus(parent: Command): void {
         const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
         const { readHolds } = await import("../../repository/retention/holds.ts");
         const { sites, areMany, showsNames } = await sitesToShow(context, flags);
+        // Without a typed connection, an alarm gets the one that the agent recorded for its account.
+        const isWithheld = await withholdAmbiguousConnection(command, sites);
         return await Array.fromAsync(sites, async (repository) => {
           const site = showsNames ? repository.site.name : undefined;
           const view = new RepositoryView(
             repository,
-            () => ({ ...whereaboutsOf(command), ...(site && { siteName: site }) }),
+            () => ({
+              ...whereaboutsOf(command),
+              ...(isWithheld && { connection: [] }),
+              ...(site && { siteName: site }),
+            }),
             { ...context, fileTargets: flags.fileTargets },
           );
           await view.refresh();
@@ -143,6 +151,15 @@ const mostShown = 10;
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
 
+/** Qualifies the stream in the headline as ACCOUNT/STREAM. A server without accounts has only $G, which adds nothing. */
+function titleWithAccount(title: string, alarms: readonly AlarmRow[]): string {
+  const [worst] = alarms;
+  if (!worst?.stream || !worst.account || worst.account === "$G" || title !== titleOf(worst, alarms)) return title;
+  // A marker locates the name, which may also be a word of the sentence. A title replaces a long name with a count.
+  const marker = "*".repeat(worst.stream.length);
+  return titleOf({ ...worst, stream: marker }, alarms).replace(marker, () => subjectOf(worst));
+}
+
 function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: Status, holds: readonly Hold[]): void {
   const problems = [...Map.groupBy(alarms, ({ id, incident = id }) => incident).values()].flatMap((group) =>
     group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
@@ -159,8 +176,8 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
         : "",
       `  ${suggest(hint)}\n`,
     ].join("");
-  const [first, ...rest] = headline;
-  printText(`${first}\n`);
+  const [first = "", ...rest] = headline;
+  printText(`${titleWithAccount(first, alarms)}\n`);
   if (worst) printText(`  ${details(worst)}`);
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
   for (const { text } of copies) printText(`${text}\n`);
