@@ -53,7 +53,13 @@ describe("configuration files of release 1.2.0", () => {
     it(`${name} and its twin produce the settings that 1.2.0 produced`, () => {
       const settings = readSettings(readSample(name), path);
       assert.partialDeepStrictEqual(JSON.parse(JSON.stringify(settings)), releasedSettings);
-      assert.deepEqual(settings.warnings, []);
+      // The example sets every key, so its repository and its copy each have two password sources.
+      const places = name === "example-compatible.yaml" ? ["21:19", "70:23"] : [];
+      const warning = "`password_command` is ignored because `password_file` is also set; remove one of them";
+      assert.deepEqual(
+        settings.warnings,
+        places.map((place) => `${path}:${place}: ${warning}`),
+      );
       assert.deepEqual(readSettings(toSnakeCase(readSample(name)), path), settings);
     });
   }
@@ -107,6 +113,8 @@ describe("suggestions", () => {
     ["keep_daily: 5", 'move it under "retention"'],
     ["keep_days: 5", '"keep_within" under "retention"'],
     ["retention: {keep_hours: 48}", 'did you mean "keep_within"?'],
+    ["retention: {daily: 7}", 'did you mean "keep_daily"?'],
+    ["targets: {A: {retention: {last: 7}}}", 'did you mean "keep_last"?'],
     ["password_cmd: x", 'did you mean "password_command"?'],
     ["inlcude: [A]", 'did you mean "include"?'],
     ["excludes: [A]", 'did you mean "exclude"?'],
@@ -124,6 +132,7 @@ describe("suggestions", () => {
     const texts = [
       "enclude: [A]",
       "rso: 5m",
+      "backup: {daily: true}",
       "no_verify: true",
       "no_drill: true",
       "retention: {keep_first: 1}",
@@ -141,6 +150,15 @@ describe("warnings", () => {
     assert.deepEqual(read("exclude: TMP_*,LOGS").targets.exclude, ["TMP_*,LOGS"]);
     assert.equal(read("targets:\n  A,B: {rpo: 1m}").warnings.length, 1);
     assert.deepEqual(read("exclude: [TMP_*,LOGS]").warnings, []);
+  });
+
+  it("say that password_file overrides password_command, and change nothing", () => {
+    const { warnings, repository } = read("password file: /secret\npassword command: pass nats");
+    assert.match(warnings.join(), /:4:\d+: `password_command` is ignored/);
+    assert.deepEqual([repository.passwordFile, repository.passwordCommand], ["/secret", "pass nats"]);
+    const copy = "copies:\n  far:\n    repository: /far\n    password_command: pass far\n";
+    assert.match(read(`${copy}    password_file: /secret`).warnings.join(), /:6:\d+: `password_command` is ignored/);
+    assert.deepEqual(read(`${copy}password_file: /secret`).warnings, []);
   });
 
   it("point from a long retention interval to keep_within", () => {

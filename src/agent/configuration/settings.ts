@@ -95,6 +95,7 @@ function settingsIn(text: ConfigurationText): AgentSettings {
   text.throwFaults();
   const settings = settingsOf(configuration as Configuration, text);
   checkSense(settings, text);
+  checkPasswordSources(configuration as Configuration, text);
   checkRetentionInterval((configuration as Configuration).retention, text);
   text.throwFaults();
   return { ...settings, warnings: text.warnings };
@@ -115,6 +116,19 @@ function checkRetentionInterval(retention: Configuration["retention"], text: Con
     ["retention", "every"],
     "`every` sets how often retention runs, so daily backups are still kept for 10 years; to set the retention period, use `keep_within`",
   );
+}
+
+/** Only a warning, because 1.2.0 accepted both keys together. */
+function checkPasswordSources(configuration: Configuration, text: ConfigurationText): void {
+  const check = (section: RepositoryKeys, path: readonly string[]): void => {
+    if (!section.password_file || !section.password_command) return;
+    text.doubt(
+      [...path, "password_command"],
+      "`password_command` is ignored because `password_file` is also set; remove one of them",
+    );
+  };
+  check(configuration, []);
+  for (const [name, copy] of configuration.copies ?? []) check(copy, ["copies", name]);
 }
 
 /** Finds values that are possible one by one, but not together. */

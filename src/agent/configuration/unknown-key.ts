@@ -32,6 +32,9 @@ function advice(plainName: string, keys: KeyTree): string {
   if (schedule.test(plainName) && "backup" in keys)
     return 'set the backup schedule with "every" or "cron" under "backup"';
 
+  // Only beside the retention rules: under `backup`, "daily" would mean a schedule.
+  if (`keep_${plainName}` in keys) return `did you mean "keep_${plainName}"?`;
+
   const synonym = synonyms.find(([pattern]) => pattern.test(plainName))?.[1];
   if (synonym !== undefined) {
     if (synonym in keys) return `did you mean "${synonym}"?`;
