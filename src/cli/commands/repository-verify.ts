@@ -3,6 +3,7 @@ import { noBackupsOf } from "../../backup/site/first-backup.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
+import type { DataSubset } from "../../repository/data-subset.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
@@ -25,7 +26,7 @@ import { type ProgressFlags, showProgress } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags, ShardFlags {
   readonly readData?: boolean;
-  readonly subset?: number;
+  readonly subset?: DataSubset;
   readonly acceptDamage?: boolean;
   readonly againstLive?: boolean;
   readonly exclude?: readonly string[];
@@ -39,7 +40,7 @@ export function registerRepositoryVerify(parent: Command): void {
       .description(
         "Checks that all snapshots are readable and that no pack is missing, truncated or archived. --read-data also reads\n" +
           "every message. --against-live also compares the latest backups with the live streams, and the next backup repairs\n" +
-          "any differences.",
+          "any differences. --read-data-subset 1/5 to 5/5 read five fixed parts that together cover all data.",
       ),
   )
     .addOption(flagOption("readData"))
@@ -55,6 +56,7 @@ export function registerRepositoryVerify(parent: Command): void {
       `${examples(
         "verify -r /backups/nats --read-data",
         "verify -r /backups/nats --read-data-subset 5%",
+        "verify -r /backups/nats --read-data-subset 1/5",
         "verify -r /backups/nats --against-live --context prod",
       )}\nExit codes: 0 no errors, 3 a stream or shard was not backed up or could not be compared, 10 repository not found,\n12 wrong password, 13 damaged or missing data, 14 server unreachable or objects archived or inaccessible,\n16 a stream has diverged from its backup.\n`,
     );
@@ -68,7 +70,9 @@ export function registerRepositoryVerify(parent: Command): void {
   );
 }
 
-function validate(command: Command, { exclude, againstLive }: Flags): void {
+function validate(command: Command, { exclude, againstLive, subset }: Flags): void {
+  if (againstLive && typeof subset === "object")
+    throw new RelightError("USAGE", `with ${Flag.againstLive}, ${Flag.subset} must be a percentage, e.g. 20%`);
   if (againstLive) checkSiteFlags(command, { isWhole: true });
   if (exclude && !againstLive) throw new RelightError("USAGE", `${Flag.exclude} requires ${Flag.againstLive}`);
 }
@@ -93,7 +97,8 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
   context.onEvent({ kind: "verified", verified, late });
   printLateShards(late);
   if (verified.lifecycle?.expiry) printWarning(`${expiryWarning(verified.lifecycle.expiry.text)}\n`);
-  return { verified, late, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
+  const comparesLive = flags.againstLive && typeof share === "number";
+  return { verified, late, live: comparesLive ? await compare(context, whole, flags, share) : undefined };
 }
 
 async function compare(

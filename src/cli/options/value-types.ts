@@ -5,6 +5,7 @@ import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { FlagDeclaration, ValueType } from "../../hints/flags/flag-declaration.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import type { DataSubset } from "../../repository/data-subset.ts";
 import { mostShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { parseMessageTime, parseMoment, snapshotName } from "./moments.ts";
 import {
@@ -34,7 +35,7 @@ export const parsers: Readonly<Record<ValueType, Parser>> = {
   list: collect,
   messageTime: parseMessageTime,
   nodes: parseNodes,
-  percent: parsePercent,
+  subset: parseSubset,
   rate: parseRate,
   regexes: regex,
   shard: shardOrNone,
@@ -113,10 +114,15 @@ function parseVersion(text: string): ServerVersion {
   return version;
 }
 
-function parsePercent(text: string): number {
+function parseSubset(text: string): DataSubset {
+  const [number = 0, count = 0] = /^\d{1,6}\/\d{1,6}$/.test(text) ? text.split("/").map(Number) : [];
+  if (number >= 1 && number <= count) return { number, count };
   const percent = /^\d+(?:\.\d+)?%?$/.test(text) ? Number.parseFloat(text) : Number.NaN;
   if (percent > 0 && percent <= 100) return percent / 100;
-  throw new RelightError("USAGE", `invalid ${Flag.subset} "${text}": expected a percentage, e.g. 5%`);
+  throw new RelightError(
+    "USAGE",
+    `invalid ${Flag.subset} "${text}": expected a percentage such as 5%, or part n of t such as 1/5`,
+  );
 }
 
 function parseNodes(text: string): number {

@@ -9,7 +9,7 @@ export type ValueType =
   | "list"
   | "messageTime"
   | "nodes"
-  | "percent"
+  | "subset"
   | "rate"
   | "regexes"
   | "shard"

@@ -71,8 +71,8 @@ export const repositoryFlags = {
   subset: {
     name: "--read-data-subset",
     releasedName: "--subset",
-    value: "<percent>",
-    type: "percent",
+    value: "<percent|n/t>",
+    type: "subset",
     help: "read a random subset of the data, e.g. 5%",
   },
   againstLive: {

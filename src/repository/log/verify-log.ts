@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { type DataSubset, isInSubset } from "../data-subset.ts";
 import type { Repository } from "../repository.ts";
 import { latestEntries } from "../snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../snapshots/shard.ts";
@@ -20,13 +21,17 @@ export interface LogCheck {
 }
 
 /** The checks of the log's objects. `share`: of how many the messages are read too. Throws the store's errors. */
-export async function logChecks(repository: Repository, share: number, shard?: Shard): Promise<readonly LogCheck[]> {
+export async function logChecks(
+  repository: Repository,
+  share: DataSubset,
+  shard?: Shard,
+): Promise<readonly LogCheck[]> {
   // Read first, so that the listing has each object that they name.
   const notes = await lastConfirmations(repository);
   const objects = (await listLog(repository.store)).objects.filter((one) => overlaps(one.shard, shard));
   const check = async (object: LogName): Promise<number> => {
     const changes = await readLog(repository, object);
-    if (Math.random() >= share) return 0;
+    if (!isInSubset(object.name, share)) return 0;
     await loadChanges(repository, changes);
     return changes.flatMap(({ segments }) => segments).reduce((sum, { messages }) => sum + messages, 0);
   };

@@ -196,6 +196,18 @@ describe("RP-30: verify, of a repository with a history", () => {
     assert.deepEqual(damagedIn(await verifyRepository(written.open())), objects.sort());
   });
 
+  it("reads every pack exactly once in the parts 1/3 to 3/3", async () => {
+    const { read, messages } = await verifyRepository(history.open(), { share: 1 });
+    const total = { read: 0, messages: 0 };
+    for (const number of [1, 2, 3]) {
+      const part = await verifyRepository(history.open(), { share: { number, count: 3 } });
+      assert.deepEqual(await verifyRepository(history.open(), { share: { number, count: 3 } }), part);
+      total.read += part.read;
+      total.messages += part.messages;
+    }
+    assert.deepEqual(total, { read, messages });
+  });
+
   it("reads the packs that chance picks for a share, and no others", async (context) => {
     let rolls = 0;
     context.mock.method(Math, "random", () => (rolls < 15 ? (rolls++ % 3) / 3 : 0.5));

@@ -3,6 +3,7 @@ import { isRelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { groupDigits, timeText } from "../../text/text.ts";
+import { type DataSubset, isInSubset } from "../data-subset.ts";
 import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix, placeOf } from "../packs/pack-writer.ts";
@@ -34,8 +35,8 @@ export type { VerifiedRepository };
 export interface VerifyOptions extends Context {
   /** Only the streams of this shard. The first shard also checks what belongs to no stream. */
   readonly shard?: Shard | undefined;
-  /** The share of packs whose messages are verified too. They are chosen at random, at least one. Default: 0. */
-  readonly share?: number | undefined;
+  /** The packs whose messages are verified too. A random share above 0 has at least one. Default: 0. */
+  readonly share?: DataSubset | undefined;
   /** Known damage, by its object. Those packs are always read. For a key that cannot read them, they stay damaged. */
   readonly suspects?: ReadonlyMap<string, Damage> | undefined;
   /** Reports progress: first snapshots read, then bytes of packs. */
@@ -85,11 +86,12 @@ export async function verifyRepository(
   }
   const reader = new SegmentReader();
   const chosen = new Set(
-    [...segments.keys()].filter((pack) => Math.random() < share || (readsMessages && suspects?.has(`packs/${pack}`))),
+    [...segments.keys()].filter((pack) => isInSubset(pack, share) || (readsMessages && suspects?.has(`packs/${pack}`))),
   );
   // A small repository must not pass a check of its messages with none of them read. Packs of records have none.
   const withMessages = [...segments].flatMap(([pack, inPack]) => (inPack.size > 0 ? pack : []));
-  if (share > 0 && withMessages.length > 0 && !withMessages.some((pack) => chosen.has(pack)))
+  const isSample = typeof share === "number" && share > 0;
+  if (isSample && withMessages.length > 0 && !withMessages.some((pack) => chosen.has(pack)))
     chosen.add(withMessages[randomInt(withMessages.length)] as string);
   const total = [...chosen].reduce((sum, pack) => sum + bytesOf(segments.get(pack)), 0);
   let done = 0;
