@@ -71,6 +71,17 @@ describe("streams that were lost together", () => {
     );
   });
 
+  it("are merged with one plan and one line each, if they are more than three", async () => {
+    await using story = await start();
+    const names = ["A", "B", "C", "D"];
+    await fill(story, names);
+    await lose(story, names);
+    const output = await printed(story, "restore", "latest", "--if-exists", "merge", "-s", story.server.server.url);
+    assert.deepEqual(output.match(/^Plan for .*/gm), ["Plan for 4 streams:"]);
+    assert.equal(output.match(/^ok +[A-D]: restored 3 messages$/gm)?.length, 4, output);
+    assert.deepEqual(await counts(story), { A: 3, B: 3, C: 3, D: 3 });
+  });
+
   it("are not released together with a later purge of one of them", widens, async () => {
     await using story = await start();
     await fill(story, ["A", "B"]);

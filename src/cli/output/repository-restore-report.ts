@@ -1,6 +1,5 @@
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { fewMerges } from "../../restore/merge/report/many-merges.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/site/shards/restore-shard.ts";
@@ -17,9 +16,13 @@ import { printManyPlans, printManyResults } from "./many-merges.ts";
 import { printJson, printMessage, printNotice, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { isNotice, type PrintTimes, printRunNotice, restoreEvents, showJobProgress } from "./restore-events.ts";
-import { RestoreSummary } from "./restore-summary.ts";
+import { printRestoreResult } from "./restore-report.ts";
+import { hasMergePlan, RestoreSummary } from "./restore-summary.ts";
 import { routeJson } from "./site-notices.ts";
 import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
+
+/** Only a full report has the sequences and the rollback command, so a few streams still get one each. */
+const maxDetailedMerges = 3;
 
 /** What the results of one account and of all have in common. */
 type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | "route" | "shard" | "lossReport">;
@@ -40,8 +43,11 @@ export function accountRenderer(
   return {
     ...events,
     eventText: (event, screen) => {
-      if (event.kind === "starting") isMany = isMerge && event.streams > fewMerges;
+      if (event.kind === "starting") isMany = isMerge && event.streams > maxDetailedMerges;
       if (isMany && event.kind === "asking") return printManyPlans(event.plans);
+      // The summary only counts a stream that was skipped without a merge, such as the MQTT sessions.
+      if (isMany && event.kind === "result" && event.result.status === "skipped" && !hasMergePlan(event.result))
+        return printRestoreResult(event.result);
       const isDetail =
         event.kind === "result"
           ? !("error" in event.result)

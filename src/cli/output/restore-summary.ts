@@ -15,7 +15,8 @@ import { planHeadline, printRestoreResult, restoredHeadline } from "./restore-re
 import { suggest } from "./suggest.ts";
 
 /** A merge has its own report, and shows its warnings before it asks. */
-const isMerge = ({ plan }: StreamRestoreResult): boolean => plan?.merge !== undefined || plan?.keys !== undefined;
+export const hasMergePlan = ({ plan }: StreamRestoreResult): boolean =>
+  plan?.merge !== undefined || plan?.keys !== undefined;
 
 /**
  * The text of a restore's results. One stream gets a full report. Several streams get one line each as they finish, and
@@ -31,7 +32,7 @@ export class RestoreSummary {
   }
 
   printResult(result: StreamRestoreResult, { isOfMany }: { readonly isOfMany: boolean }): void {
-    if (!isOfMany || isMerge(result)) {
+    if (!isOfMany || hasMergePlan(result)) {
       printRestoreResult(result);
       return;
     }
@@ -45,7 +46,7 @@ export class RestoreSummary {
     const total = Math.max(results.length, deferred.length);
     const deferredStreams = new Set(deferred.map(({ stream }) => stream));
     const reported = results.filter(
-      (result) => result.status === "restored" && !isMerge(result) && !deferredStreams.has(result.stream),
+      (result) => result.status === "restored" && !hasMergePlan(result) && !deferredStreams.has(result.stream),
     );
     printRemarks("Differences from the backup:", deferred, changesOf, total);
     printRemarks("Notes:", deferred, notesOf, total);
@@ -160,6 +161,6 @@ const outcomeLabels = ["to create", "to replace", "to merge", "restored", "skipp
 function outcomeLabel(result: StreamRestoreResult): (typeof outcomeLabels)[number] {
   if (result.status === "refused") return "failed";
   if (result.status !== "planned") return result.status;
-  if (isMerge(result)) return "to merge";
+  if (hasMergePlan(result)) return "to merge";
   return result.plan.action === "replace" ? "to replace" : "to create";
 }
