@@ -5,6 +5,7 @@ import { it } from "node:test";
 import { type RelightRun, startRelight } from "../../test/support/relight-process.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { ExitCode } from "../errors.ts";
+import { hasStoredPassword } from "./options/read-password.ts";
 
 it("RELIGHT_PASSWORD_FILE and RELIGHT_PASSWORD_COMMAND open a repository, with restic's precedence", () =>
   inTemporaryDirectory(async (home) => {
@@ -30,3 +31,12 @@ it("RELIGHT_PASSWORD_FILE and RELIGHT_PASSWORD_COMMAND open a repository, with r
     const checked = await relight(inFile, "check", "--server", "nats://127.0.0.1:1");
     assert.match(checked.stdout, /Stored data was not checked.*relight verify -r /);
   }));
+
+it("a password counts as stored only if reading it cannot prompt", () => {
+  assert.ok(hasStoredPassword({}, { RELIGHT_PASSWORD_FILE: "file" }));
+  assert.ok(hasStoredPassword({}, { RELIGHT_PASSWORD: "secret" }));
+  assert.ok(hasStoredPassword({ passwordFile: "file" }, { RELIGHT_PASSWORD_COMMAND: "pass" }));
+  assert.ok(!hasStoredPassword({}, {}));
+  assert.ok(!hasStoredPassword({}, { RELIGHT_PASSWORD: "ignored", RELIGHT_PASSWORD_COMMAND: "pass" }));
+  assert.ok(!hasStoredPassword({ passwordCommand: "pass" }, { RELIGHT_PASSWORD_FILE: "ignored" }));
+});

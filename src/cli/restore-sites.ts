@@ -1,5 +1,6 @@
 import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
 import type { ChosenSites } from "../restore/choose/choose-sites.ts";
+import { hasStoredPassword } from "./options/read-password.ts";
 import { openWhole, type RepositoryFlags } from "./options/repository-options.ts";
 import type { CommandContext } from "./perform-command.ts";
 
@@ -15,8 +16,7 @@ export async function restoreSites(
 ): Promise<(servers?: AccountSource) => Promise<ChosenSites>> {
   const deriving = Promise.withResolvers<void>();
   // A question for the password waits until the server has answered.
-  const isGiven = flags.passwordFile || process.env.RELIGHT_PASSWORD;
-  const opening = isGiven ? openWhole(flags, { meanwhile: deriving.resolve }) : undefined;
+  const opening = hasStoredPassword(flags) ? openWhole(flags, { meanwhile: deriving.resolve }) : undefined;
   await Promise.race([deriving.promise, opening?.catch(() => {})]);
   const choose = async (servers: AccountSource | undefined): Promise<ChosenSites> => {
     const { sitesOfRestore } = await import("./connect-site.ts");

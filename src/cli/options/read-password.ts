@@ -21,6 +21,16 @@ export function hasPasswordInEnvironment(variable: string = passwordVariable): b
   return ["", "_FILE", "_COMMAND"].some((suffix) => Boolean(process.env[`${variable}${suffix}`]));
 }
 
+/** True if the password is in a file or a variable. A password command does not count, because it may prompt. */
+export function hasStoredPassword(
+  { passwordFile, passwordCommand }: PasswordFlags,
+  environment = process.env,
+): boolean {
+  if (passwordFile) return true;
+  if (passwordCommand || environment[`${passwordVariable}_COMMAND`]) return false;
+  return Boolean(environment[`${passwordVariable}_FILE`] || environment[passwordVariable]);
+}
+
 /**
  * Reads the password from the flags, or else from the environment. As in restic, the `_FILE` and `_COMMAND` forms of
  * `variable` take precedence over the variable itself. Returns undefined if the user would have to type it.
