@@ -14,6 +14,7 @@ import type { Repository } from "../repository/repository.ts";
 import { expiryAdvice } from "../repository/store/bucket-rules.ts";
 import { nearMisses } from "../source/select-streams.ts";
 import { type Context, throwIfCancelled } from "../system/context.ts";
+import { suspectedList } from "../text/comma-list.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import { countText } from "../text/text.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
@@ -220,11 +221,10 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
 
 /** A name that matches nothing may be for a future stream, unless it has a comma: that is a list without brackets. */
 function tryExcludes(patterns: readonly string[], found: readonly Found[]): readonly string[] {
-  const list = patterns.find((pattern) => pattern.includes(",") && !found.some(streamMatcher([pattern])));
+  const list = patterns.find((pattern) => suspectedList(pattern) && !found.some(streamMatcher([pattern])));
   if (list === undefined) return nearMisses(patterns, found);
-  const names = list.split(",").filter(Boolean);
   throw new RelightError("STREAM_NOT_FOUND", `"${list}" is a single pattern, and it matches no stream`, {
-    hint: `To exclude several streams, use a YAML list: ${JSON.stringify(names)}`,
+    hint: `To exclude several streams, use a YAML list: ${JSON.stringify(suspectedList(list))}`,
   });
 }
 

@@ -9,6 +9,7 @@ import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-back
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { readReleases } from "../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { suspectedList } from "../text/comma-list.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
 import { readMoment, type StreamState, statesOf } from "./choose-state.ts";
@@ -180,8 +181,7 @@ export function nearMisses(
 ): readonly string[] {
   return names.flatMap((name) => {
     if (streams.some((entry) => isNamed(entry, name))) return [];
-    // A stream name may contain a comma, so the name is never split.
-    if (name.includes(",")) return `no stream matches "${name}"; specify each name or pattern separately`;
+    if (suspectedList(name)) return `no stream matches "${name}"; specify each name or pattern separately`;
     if (streams.some(({ account }) => account === name)) {
       return `no stream matches "${name}"; for all streams of that account, use '${name}/*'`;
     }

@@ -3,6 +3,7 @@ import { isSiteName } from "../../repository/known-site.ts";
 import { parseShard } from "../../repository/snapshots/shard.ts";
 import { holdsRepository, localAfterAll, seemsRemote } from "../../repository/store/other-spellings.ts";
 import { insteadOfCredentials } from "../../repository/store/store-kinds.ts";
+import { suspectedList } from "../../text/comma-list.ts";
 import { nearestName } from "../../text/nearest-name.ts";
 import { hasUserInfo } from "../../text/redact-url.ts";
 import { sizeIn } from "../../text/size.ts";
@@ -43,8 +44,7 @@ export const stream = scalar(
       );
     const written = nameOf(node);
     if (/[.>]/.test(name)) file.doubt(node, `"${written}" matches no stream: stream names cannot contain "." or ">"`);
-    // A stream name may contain a comma, so splitting the value could exclude streams that are backed up today.
-    if (typed.includes(","))
+    if (suspectedList(typed))
       file.doubt(
         node,
         `"${written}" is treated as a single stream name; for multiple streams, use ${asList(typed, node)}`,
@@ -62,7 +62,7 @@ function asList(typed: string, node: unknown): string {
 
 export function checkTargetName(node: unknown, file: ConfigurationText): void {
   const name = nameOf(node);
-  if (name.includes(","))
+  if (suspectedList(name))
     file.doubt(node, `"${name}" is treated as a single stream name; for multiple streams, add one entry each`);
 }
 

@@ -6,7 +6,7 @@ import { countText, formatBytes, groupDigits, nameList } from "../../text/text.t
 import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
 import { comparisonLines } from "./drill-comparison.ts";
-import { sharedNoteLines } from "./recovery-notes.ts";
+import { remarkLines } from "./restore-remarks.ts";
 
 /** Prints a drill while it runs. */
 export class DrillPrinter {
@@ -93,7 +93,7 @@ export class DrillPrinter {
   end({ passed, seconds, directory, streams }: DrillReport): void {
     const total = formatSeconds(seconds.total);
     const notes = streams.flatMap(({ stream, notes }) => notes.map((text) => ({ stream, text })));
-    if (notes.length > 0) this.#out.line(["", ...sharedNoteLines("Note", notes)].join("\n"));
+    if (notes.length > 0) this.#out.line(["", ...remarkLines("Note: ", notes)].join("\n"));
     this.#out.line("");
     if (passed) {
       const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);

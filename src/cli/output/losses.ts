@@ -34,11 +34,6 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
   }
 }
 
-/** Prints a note once, with the streams that it applies to. */
-export function printNote(streams: readonly string[], text: string): void {
-  if (streams.length > 0) printText(`NOTE    ${shortNameList(streams, mostShown)}: ${text}\n`);
-}
-
 /** Prints the commands that bring back what these streams have lost. */
 export function printUndoCommands(lost: readonly Named[], goneAccounts: readonly string[] = []): void {
   if (lost.some(({ account }) => goneAccounts.includes(account))) {

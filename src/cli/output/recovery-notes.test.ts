@@ -25,7 +25,7 @@ describe("a note that several streams share", () => {
     const text = renderRecovery(outcome as unknown as RecoveryOutcome, false);
     assert.equal(linesWith(text, "Restored").length, streams.length);
     assert.equal(linesWith(text, "Target:").length, 1);
-    assert.deepEqual(linesWith(text, "shared"), ["Note: APP/ONE, APP/TWO, APP/THREE: shared"]);
+    assert.deepEqual(linesWith(text, "shared"), ["Note: APP/ONE, APP/THREE, APP/TWO: shared"]);
   });
 
   it("is printed at once for the first stream of a running recovery, and for the rest at its end", () => {
@@ -36,7 +36,7 @@ describe("a note that several streams share", () => {
       progress.take({ kind: "warning", text: `${stream}: shared`, note: { stream, text: "shared" } });
     assert.match(text, /^.*WARNING: ONE: shared\n$/);
     progress[Symbol.dispose]();
-    assert.match(text, /^.*\n.*WARNING: TWO, THREE: shared\n$/);
+    assert.match(text, /^.*\n.*WARNING: THREE, TWO: shared\n$/);
   });
 
   it("is printed once by a restore drill, which has one line for each stream", () => {
@@ -54,7 +54,7 @@ describe("a note that several streams share", () => {
     for (const comparison of results) printer.take({ kind: "compared", comparison });
     for (const stream of streams) assert.equal(linesWith(text, stream).length, 1);
     printer.end({ passed: true, streams: results, seconds: { restore: 1, total: 2 } } as unknown as RestoreDrillReport);
-    assert.deepEqual(linesWith(text, "shared"), ["Note: ONE, TWO, THREE: shared"]);
+    assert.deepEqual(linesWith(text, "shared"), ["Note: ONE, THREE, TWO: shared"]);
   });
 
   it("is printed once as the reason why they were not verified", () => {

@@ -9,7 +9,7 @@ import { visibleText } from "../../text/visible-text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
 import { printText, terminalText, terminalWidth } from "./print-text.ts";
-import { type StreamNote, sharedNoteLines } from "./recovery-notes.ts";
+import { remarkLines, type StreamNote } from "./restore-remarks.ts";
 import { shownNames } from "./shown-names.ts";
 import { situationLine } from "./situation-line.ts";
 import { stepName } from "./step-names.ts";
@@ -103,7 +103,7 @@ export class RecoveryProgress implements Disposable {
 
   [Symbol.dispose](): void {
     this.clear();
-    for (const line of sharedNoteLines("WARNING", this.#repeatedWarnings.splice(0))) this.#line(line);
+    for (const line of remarkLines("WARNING: ", this.#repeatedWarnings.splice(0))) this.#line(line);
   }
 
   #warn({ text, note }: Extract<RecoveryEvent, { kind: "warning" }>): void {

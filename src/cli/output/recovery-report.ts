@@ -7,7 +7,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { isAddressLine } from "../../restore/plan/stream-address.ts";
 import { countText, readableTimes, timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
-import { sharedNoteLines } from "./recovery-notes.ts";
+import { remarkLines } from "./restore-remarks.ts";
 import { decisionLines, targetOf } from "./step-names.ts";
 
 const marks = {
@@ -75,7 +75,7 @@ function noteLines(done: readonly StepRecord[]): readonly string[] {
         .filter((text) => text.startsWith(warningMark))
         .map((text) => ({ stream: targetOf(step), text: text.slice(warningMark.length) })),
     );
-  return sharedNoteLines("Note", notes);
+  return remarkLines("Note: ", notes);
 }
 
 /** The summary contains the message of a single failure, but only the names of several. */

@@ -13,9 +13,10 @@ import { runResultJson, unreleasedLossJson } from "../../results/repository-json
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
-import { printNote, printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
+import { printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
 import { printJson, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
+import { remarkLines } from "./restore-remarks.ts";
 import { shownNames } from "./shown-names.ts";
 import { printSiteNotices, questionsJson, type SiteNotices } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
@@ -82,6 +83,10 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   const { isSite, nameOf } = accounts;
   const { snapshot, results, failedAccounts, losses, postponed, blocked } = backup;
   const { id, addedBytes, unexpected } = snapshot;
+  const note = (streams: readonly Parameters<typeof nameOf>[0][], text: string): void => {
+    const notes = streams.map((stream) => ({ stream: nameOf(stream), text }));
+    for (const line of remarkLines("NOTE    ", notes)) printText(`${line}\n`);
+  };
   printLoadFailureHint(results);
   printFailedAccounts(failedAccounts, isSite);
   printBackupWarnings(backup);
@@ -89,13 +94,13 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
     unexpected.filter(({ code }) => code !== "failed"),
     nameOf,
   );
-  printNote(postponed.map(nameOf), "skipped because a restore is in progress. The last backup was kept");
-  printNote(blocked.map(nameOf), "clients are blocked by an unfinished restore");
+  note(postponed, "skipped because a restore is in progress. The last backup was kept");
+  note(blocked, "clients are blocked by an unfinished restore");
   const lost = [...unexpected.filter(needsUndo), ...blocked];
   const found = new Set(lost.map(keyOf));
   printUndoCommands(lost, backup.goneAccounts);
-  printNote(backup.deletedCopies.map(nameOf), "restored copy was deleted (not counted as data loss)");
-  printNote(backup.expectedDeletions.map(nameOf), "deleted as expected (expect_deletions), so the backups will expire");
+  note(backup.deletedCopies, "restored copy was deleted (not counted as data loss)");
+  note(backup.expectedDeletions, "deleted as expected (expect_deletions), so the backups will expire");
   printUnreleasedLosses(losses.filter((one) => !found.has(keyOf(one))));
   const stored = results.filter((one) => one.status === "stored");
   const unchanged = stored.filter(({ how }) => how === "unchanged").length;

@@ -6,7 +6,7 @@ import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
 import { comparisonLines } from "./drill-comparison.ts";
 import { printText, useColor } from "./print-text.ts";
-import { type StreamNote, sharedNoteLines } from "./recovery-notes.ts";
+import { remarkLines, type StreamNote } from "./restore-remarks.ts";
 
 const progressEveryMs = 10_000;
 
@@ -72,7 +72,7 @@ export class RestoreDrillPrinter {
   end({ passed, streams, site, seconds }: RestoreDrillReport): void {
     const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
     const failed = streams.filter(({ differences }) => differences.length > 0).length;
-    if (this.#notes.length > 0) this.#out.line(["", ...sharedNoteLines("Note", this.#notes)].join("\n"));
+    if (this.#notes.length > 0) this.#out.line(["", ...remarkLines("Note: ", this.#notes)].join("\n"));
     this.#list("Site restore errors", site?.differences);
     this.#list("Not tested by this drill", site?.unproven);
     this.#out.line("");

@@ -7,6 +7,11 @@ export interface StreamRemark {
   readonly remark: Remark;
 }
 
+export interface StreamNote {
+  readonly stream: string;
+  readonly text: string;
+}
+
 export interface RemarkGroup {
   readonly text: string;
   /** The streams that it applies to, with their details. */
@@ -14,10 +19,12 @@ export interface RemarkGroup {
 }
 
 interface Scope {
-  /** The number of streams in the report. */
-  readonly total: number;
+  /** The number of streams in the report. Without it, streams are named even if a remark applies to all. */
+  readonly total?: number;
   /** Default: all are named. */
   readonly maxNamed?: number;
+  /** Whether the JSON output lists the streams beyond `maxNamed`. Default: true. */
+  readonly isInJson?: boolean;
 }
 
 const summaries: Readonly<Record<RemarkCode, string>> = {
@@ -48,7 +55,10 @@ export function groupRemarks(remarks: readonly StreamRemark[], scope: Scope): Re
 }
 
 /** "all 30 streams", or "A, B (2 messages); C (1 message)": streams with the same details share them. */
-function scopeText(group: readonly StreamRemark[], { total, maxNamed = Number.POSITIVE_INFINITY }: Scope): string {
+function scopeText(
+  group: readonly StreamRemark[],
+  { total = 0, maxNamed = Number.POSITIVE_INFINITY, isInJson = true }: Scope,
+): string {
   const streams = Array.from(
     Map.groupBy(group, ({ stream }) => stream),
     ([name, own]) => ({ name, details: detailsText(own) }),
@@ -63,7 +73,7 @@ function scopeText(group: readonly StreamRemark[], { total, maxNamed = Number.PO
     ([details, alike]) => alike.map(({ name }) => name).join(", ") + details,
   );
   const unnamed = streams.length - named.length;
-  if (unnamed > 0) parts.push(`and ${groupDigits(unnamed)} more (pass ${Flag.json} to list all)`);
+  if (unnamed > 0) parts.push(`and ${groupDigits(unnamed)} more${isInJson ? ` (pass ${Flag.json} to list all)` : ""}`);
   return parts.join("; ");
 }
 
@@ -76,4 +86,12 @@ function detailsText(remarks: readonly StreamRemark[]): string {
 export function remarksText(title: string, groups: readonly RemarkGroup[]): string {
   if (groups.length === 0) return "";
   return `${title}\n${groups.map(({ text, scope }) => `  ${text}\n    Applies to: ${scope}\n`).join("")}`;
+}
+
+/** The compact layout: one line for each group, such as "Note: A, B: text". Pure. */
+export function remarkLines(prefix: string, notes: readonly StreamNote[]): readonly string[] {
+  const remarks = notes.map(({ stream, text }) => ({ stream, remark: text }));
+  return groupRemarks(remarks, { maxNamed: 10, isInJson: false }).map(
+    ({ text, scope }) => `${prefix}${scope}: ${text}`,
+  );
 }

@@ -1,4 +1,5 @@
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
+import { sequenceRangeText } from "../../../formats/sequence-text.ts";
 import { Flag } from "../../../hints/flag.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { capitalized, countText, groupDigits } from "../../../text/text.ts";
@@ -13,7 +14,7 @@ import { consumerLines, orderResultLines, runningWorkersLines } from "./consumer
 import { deliveryLines, goneLine, moveText, skippedLine } from "./move-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
-  first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
+  sequenceRangeText(first, last, groupDigits);
 
 /** What a merge would do to a stream. */
 export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {

@@ -1,3 +1,4 @@
+import { sequenceRangeText } from "../../../formats/sequence-text.ts";
 import { Flag } from "../../../hints/flag.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { capitalized, countText, groupDigits, timeText } from "../../../text/text.ts";
@@ -66,7 +67,5 @@ export const goneLine = ({ gone, mayBeFewerGone }: ConsumerMove): string =>
 function sequencesText({ kept }: ConsumerMove): string {
   const [first, last] = [kept?.pending[0]?.[0], kept?.pending.at(-1)?.[1]];
   if (first === undefined || last === undefined) return "";
-  return first === last
-    ? ` (sequence ${groupDigits(first)})`
-    : ` (sequences ${groupDigits(first)} to ${groupDigits(last)})`;
+  return ` (${sequenceRangeText(first, last, groupDigits)})`;
 }
