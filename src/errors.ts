@@ -178,8 +178,7 @@ const entries = {
   },
   SNAPSHOT_UNSUPPORTED: {
     exit: ExitCode.failed,
-    meaning:
-      "The server cannot snapshot this stream, or the stream's messages may be too large to read over a leaf node connection.",
+    meaning: "The server cannot snapshot this stream, or its messages may be too large for a leaf node connection.",
     hint: "Upgrade to nats-server 2.15 or newer, which can back up memory streams.",
   },
   SOURCE_CHANGED: {
@@ -288,7 +287,7 @@ const entries = {
   },
   SITE_UNDECIDED: {
     exit: ExitCode.diverged,
-    meaning: "Two sets of servers claim to be the same site. Nothing was changed.",
+    meaning: "Two NATS installations are identified as the same site. Nothing was changed.",
     hint: hintWith`To see the conflict and how to resolve it, run: ${suggested`relight site ls`}`,
   },
   SITE_CHANGED: {
@@ -346,12 +345,11 @@ const entries = {
   OBJECT_ARCHIVED: {
     exit: ExitCode.unreachable,
     meaning: "An object is in an archive storage class such as Glacier, and must be retrieved before it can be read.",
-    hint: hintWith`Retry after the archived objects are thawed, which takes hours. To start thawing, run: ${suggested`relight thaw`}`,
+    hint: hintWith`Retrieve the archived objects (this takes hours), then retry. To start, run: ${suggested`relight thaw`}`,
   },
   OBJECT_OVERWRITTEN: {
     exit: ExitCode.damaged,
-    meaning:
-      "A repository object was overwritten. Relight keeps using (and locking) the original version while the bucket still has it.",
+    meaning: "A repository object was overwritten. Relight uses and locks the original version as long as it exists.",
     hint: "Check who has write access to the bucket. Then delete the newer version, or copy the original over it.",
   },
   LOCKS_NOT_RENEWED: {
@@ -366,7 +364,7 @@ const entries = {
   },
   LEASE_LOST: {
     exit: ExitCode.locked,
-    meaning: "Another agent is now the active agent for this repository (it took over the lease).",
+    meaning: "Another agent took over the repository's lease and is now active.",
     hint: "No action is needed. This agent stays on standby until the other agent stops.",
   },
 
@@ -396,8 +394,7 @@ const entries = {
   },
   SHARD_SILENT: {
     exit: ExitCode.locked,
-    meaning:
-      "A mirror or sourcing stream was not restored because the shard that restores its origin stream is not running.",
+    meaning: "A mirror or sourcing stream was not restored. Its origin stream belongs to a shard that is not running.",
     hint: `Start the missing shard with the same command, then retry. To wait longer, increase ${Flag.waitForShards}.`,
   },
   ORIGIN_NOT_RESTORED: {

@@ -206,7 +206,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       await agent.says("verification", /no errors found/);
       for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
       assert.match(
-        (await agent.says("alarm", /must be thawed before a restore/)).hint ?? "",
+        (await agent.says("alarm", /a restore must retrieve from archive storage/)).hint ?? "",
         /relight thaw --repository s3:/,
       );
       // The old key still works, so only the signal makes the agent read the file.

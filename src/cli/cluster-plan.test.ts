@@ -109,7 +109,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       const own = at(join(".local", "state", "relight", "clusters", "relight.json"));
       assert.equal(/^Cluster ledger: (.*)$/m.exec(text.stdout)?.[1], own);
       assert.deepEqual((JSON.parse(readFileSync(own, "utf8")) as Ledger).streams.length, 2);
-      assert.match(none.stdout, /^Note: No cluster ledger is available/m);
+      assert.match(none.stdout, /^Note: No cluster ledger \(the record of earlier stream state\) is available/m);
       assert.doesNotMatch(none.stdout, /^Cluster ledger:/m);
       // Without the system account nothing can be planned.
       assert.equal(blind.code, 3, blind.stderr);

@@ -80,7 +80,7 @@ export async function matchStreams(
     const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
     if (saved.some(({ entry }) => isNamed(entry, name))) {
       throw new RelightError("STREAM_NOT_FOUND", `stream ${name} exists only in a safety backup`, {
-        hint: hintWith`Specify the snapshot ID of the safety backup. List the held snapshots with: ${suggested`relight snapshots`}`,
+        hint: hintWith`Specify the snapshot ID of the safety backup. List the snapshots with: ${suggested`relight snapshots`}`,
       });
     }
     if (moment.snapshot === "latest" && !moment.at) await refuseExpectedDeletion(repository, name);

@@ -131,7 +131,10 @@ it("MG-47: a replacement names a mirror that still answers reads of the bucket w
   await bucket.put("host", "bad");
   await eventually(async () => assert.equal((await stage.info("COPY")).state.last_seq, 2));
   const said = await stage.expect(3, "restore", "latest", bucket.stream, "--if-exists", "replace", "--safety-snapshot");
-  assert.match(said, /Action required: mirror "COPY" has mirror_direct enabled and still contains messages newer/);
+  assert.match(
+    said,
+    /Action required: some reads of .* newer than the backup\. Mirror "COPY" still contains them and has mirror_direct enabled/,
+  );
 });
 
 for (const version of ["2.14", "2.15"] as const) {

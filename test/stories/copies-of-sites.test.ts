@@ -23,8 +23,8 @@ describe("a copy of a site", () => {
     await writeFile(file, `server: ${east.url}\nrepository: ${local.address}\n`);
     const copy = `copy --to ${offsite.address}`;
     const said = await local.ends(0, undefined, `${copy} --agent-config ${file}`);
-    assert.match(said, /holds are not copied.*rerun the command with --site staging/s);
-    assert.doesNotMatch(await local.ends(0, undefined, `${copy} --site staging`), /holds|rerun/);
+    assert.match(said, /\(relight hold\) is not copied.*rerun the command with --site staging/s);
+    assert.doesNotMatch(await local.ends(0, undefined, `${copy} --site staging`), /relight hold|holds|rerun/);
     assert.deepEqual(await offsite.stored("staging"), later);
   });
 

@@ -174,7 +174,7 @@ describe("a moment", () => {
     await jsRequest(stage.nc, "STREAM.DELETE.KV_gone");
     assert.match(
       await stage.expect(0, "undo", "gone", "--at", time, "--yes"),
-      /some reads of "KV_gone" will return them/,
+      /some reads of "KV_gone" will return messages newer than the backup/,
     );
   });
 

@@ -564,6 +564,6 @@ it("MG-47: on 2.10, the plan names a work queue that the swapped stream copies",
   await purged(stage, "ALL", { sources: [{ name: "WQ" }] });
   assert.match(
     await stage.expect(0, "undo", "ALL", "--dry-run"),
-    /warning: "WQ" may fill up, because it may retain jobs/,
+    /warning: work queue "WQ" may fill up\. Jobs copied from it/,
   );
 });

@@ -74,7 +74,7 @@ export const streamRetentionKeys = {
 const targetKeys = {
   rpo: formerly("lose at most", optional(time.short, "5m", "Recovery point objective for the matching streams.")),
   rto: formerly("back within", optional(time.short, "10m", "Recovery time objective for the matching streams.")),
-  priority: optional(of.count, "1", "Restore order. `relight restore` restores streams with a higher priority first."),
+  priority: optional(of.count, "1", "Streams with a higher priority are restored first by `relight restore`."),
   ...streamRetentionKeys,
 } satisfies Keys;
 
@@ -255,7 +255,7 @@ export const keys = {
   compare_within: optional(
     time.long,
     "7d",
-    "Period within which every backed-up message is compared with the live stream. Each backup compares a portion.",
+    "How often all backed-up messages are compared with the live stream. The work is spread across backups.",
   ),
   verify: usual(
     switchable(
@@ -318,7 +318,7 @@ export const keys = {
           max_repack_size: usual(
             of.size,
             "50GiB",
-            "Maximum amount of data that one retention run repacks in each repository. Applies to per-stream retention.",
+            "Maximum amount of data that per-stream retention repacks, per run and repository.",
           ),
         },
         { mainKey: "keep_within" },

@@ -113,9 +113,14 @@ export class Metrics {
         return row.comparedAt === null ? null : Date.parse(row.comparedAt) / 1_000;
       },
     );
-    gauge("stream_unreleased_losses", "Number of data loss events not yet undone or accepted", ofStream, (one) => {
-      for (const loss of coveredLosses(view.facts, view.overview)) one.set(labelsOf(loss), loss.backups.length);
-    });
+    gauge(
+      "stream_unreleased_losses",
+      "Number of unresolved data loss events (neither restored nor accepted)",
+      ofStream,
+      (one) => {
+        for (const loss of coveredLosses(view.facts, view.overview)) one.set(labelsOf(loss), loss.backups.length);
+      },
+    );
     gauge(
       "stream_replicas_verified_timestamp_seconds",
       "Time of the last successful replica verification",

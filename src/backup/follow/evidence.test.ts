@@ -61,7 +61,7 @@ describe("the server's word for a chain", () => {
 
       assert.match(
         await following.interrupted("S"),
-        /rolled back|message at sequence .* has changed|no longer has any/,
+        /rolled back|message at sequence .* has changed|newest backed-up messages are no longer on the server/,
       );
       assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
       const [last] = (await latestStates(repository, await latestEntries(repository))).values();

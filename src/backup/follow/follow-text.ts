@@ -34,5 +34,5 @@ export function followText(event: FollowEvent): string {
   const polled = `${keyOf(event)} is polled ${every(event.withinMs)}${sooner}`;
   if (event.by === "consumer") return `${keyOf(event)} is backed up in real time, as messages arrive`;
   if (event.mayGetConsumer) return `${polled} when idle, and backed up in real time when busy`;
-  return `${polled}. Messages that arrive and are removed between polls are not backed up`;
+  return `${polled}. Messages that are removed before the next poll are not backed up`;
 }

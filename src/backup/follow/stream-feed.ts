@@ -228,10 +228,7 @@ export class StreamFeed {
   #checkProof(): void {
     if (this.#options.buffer.isConfirmed) this.needsProof = false;
     if (this.needsProof)
-      throw new RelightError(
-        "HISTORY_DIVERGED",
-        "the server no longer has any of the most recently backed-up messages",
-      );
+      throw new RelightError("HISTORY_DIVERGED", "the newest backed-up messages are no longer on the server");
   }
 
   #checkTail(): void {

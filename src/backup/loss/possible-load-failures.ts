@@ -7,8 +7,8 @@ import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.
 import { readAhead } from "../../system/in-parallel.ts";
 
 export const loadFailureWarning =
-  "The stream may have failed to load after a server restart. " +
-  'Check the server\'s /healthz for "could not be recovered" first, because a restore would overwrite the stream files';
+  "The stream may have failed to load after a server restart. A restore would overwrite its files. First check " +
+  'the server\'s /healthz for "could not be recovered"';
 
 type RunServers = Pick<Snapshot, "started" | "serverIds" | "streamServers">;
 

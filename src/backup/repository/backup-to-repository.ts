@@ -374,7 +374,8 @@ function wholeAccounts(
 function archiveWarning(packs: number): string | undefined {
   if (packs === 0) return undefined;
   return (
-    `recent backups have ${countText(packs, "pack")} in archive storage. The affected messages will be uploaded again if they are still on the server. ` +
-    "List the data that must be thawed before a restore: relight verify"
+    `recent backups have ${countText(packs, "pack")} in archive storage. The affected messages will be uploaded ` +
+    "again if they are still on the server. To see what a restore must retrieve from archive storage, run: " +
+    "relight verify"
   );
 }

@@ -126,8 +126,9 @@ function captureNotes(
 ): string[] {
   const seconds = ((ended.getTime() - began.getTime()) / 1000).toFixed(1);
   const notes = [
-    `messages were read individually ${why} (method: ${captured.methods.join(", ") || "none"}). Messages published after ${timeText(began.toISOString())} are not included. ` +
-      `Deletes and acks are accurate to within ${seconds} s`,
+    `messages were read individually ${why} (method: ${captured.methods.join(", ") || "none"}). Messages ` +
+      `published after ${timeText(began.toISOString())} are not included. Deletes and acks during the ${seconds} s ` +
+      "of the backup may be missing",
     ...rolledBackNotes(consumerInfos),
   ];
   if (captured.interruptions.length > 0) {

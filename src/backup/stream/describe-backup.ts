@@ -68,8 +68,8 @@ export function serverNotes(config: StreamConfig, rules: VersionRules): readonly
   const notes: string[] = [];
   if (rules.snapshotBlocksDeletes && (config.num_replicas ?? 1) > 1 && config.retention !== "limits") {
     notes.push(
-      "this nats-server version rejects acks and deletes on the leader during a snapshot, which can cause replicas of " +
-        "work-queue and interest streams to diverge. Upgrade to 2.11.12, 2.12.3 or newer",
+      "this nats-server version rejects acks and deletes on the leader during a snapshot. Replicas of work-queue " +
+        "and interest streams can diverge as a result. Upgrade to 2.11.12, 2.12.3 or newer",
     );
   }
   const limits = [config.max_bytes, config.max_msgs, config.max_age, config.max_msgs_per_subject];
@@ -83,7 +83,7 @@ export function serverNotes(config: StreamConfig, rules: VersionRules): readonly
   const mirrored = config.mirror?.name;
   if (mirrored !== undefined && /^(?:KV|OBJ)_/.test(mirrored)) {
     notes.push(
-      `this stream mirrors bucket ${mirrored} and contains only the entries replicated so far, under that bucket's subjects. ` +
+      `this stream mirrors bucket ${mirrored} and uses its subjects. It contains only the entries replicated so far. ` +
         `Back up ${mirrored} as well`,
     );
   }

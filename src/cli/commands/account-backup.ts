@@ -36,7 +36,7 @@ export function registerAccountBackup(parent: Command): void {
     .addOption(flagOption("check", "check stream data on the server first (can be slow; shows no progress)"))
     .addOption(flagOption("chunkSize"))
     .addOption(flagOption("windowSize", "maximum unacknowledged data in flight, e.g. 4M"))
-    .addOption(flagOption("parallel", "number of streams to back up in parallel (default: 3, or 16 small streams)"))
+    .addOption(flagOption("parallel", "number of streams to back up in parallel (default: 3, or 16 for small streams)"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
     .addOption(flagOption("force", "overwrite each existing backup after its replacement is verified"))

@@ -50,7 +50,7 @@ export function registerAgent(parent: Command): void {
         "alarm notifications. The agent requires a configuration file with a NATS connection and a repository: see `relight agent example`.",
     )
     .addOption(configOption())
-    .addOption(shardOption("back up, follow and drill"))
+    .addOption(shardOption("back up and restore-test"))
     .addOption(flagOption("check"))
     .addOption(jsonOption("print one JSON line per event (schema: agent-events)"))
     .addHelpText(

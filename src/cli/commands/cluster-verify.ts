@@ -37,7 +37,7 @@ export function registerClusterVerify(parent: Command): void {
     .addOption(flagOption("rate"))
     .addOption(flagOption("all"))
     .addOption(
-      flagOption("allowEmpty", "exit with code 0 instead of 3 if no streams are found without system account access"),
+      flagOption("allowEmpty", "without system account access: exit with code 0, not 3, if no streams are found"),
     )
     .addOption(progressOption())
     .addOption(jsonOption())

@@ -29,7 +29,7 @@ export function registerHold(parent: Command): void {
   const command = addRepositoryOptions(
     parent.command("hold").argument("<snapshot>", "", snapshotName).summary("protect a snapshot from deletion"),
   )
-    .addOption(dryRunOption("show which snapshot would be held without holding it"))
+    .addOption(dryRunOption("show which snapshot would be protected, without changing anything"))
     .addOption(jsonOption())
     .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
   command.action((wanted: string, { dryRun = false, ...flags }: Flags) =>
@@ -43,9 +43,9 @@ export function registerHold(parent: Command): void {
           for (const id of ids) {
             printText(
               dryRun
-                ? `Would place a hold on snapshot ${id}.\n`
+                ? `Would place a hold on snapshot ${id} to protect it from deletion.\n`
                 : suggest(
-                    hintWith`Placed a hold on snapshot ${id}.\nTo remove the hold, run: ${suggested`relight release ${id}`}\n`,
+                    hintWith`Placed a hold on snapshot ${id} to protect it from deletion.\nTo remove the hold, run: ${suggested`relight release ${id}`}\n`,
                   ),
             );
           }
@@ -68,14 +68,15 @@ export function registerRelease(parent: Command): void {
       .argument("[snapshot|stream]", "", shownName)
       .summary("remove a hold, or accept a stream's data loss")
       .description(
-        "For a snapshot, removes the hold placed by `relight hold`. For a stream (ORDERS or APP/ORDERS), accepts the data\n" +
+        "Allows retention to delete protected backups.\n" +
+          "For a snapshot, removes the hold placed by `relight hold`. For a stream (ORDERS or APP/ORDERS), accepts the data\n" +
           "loss, so that retention can delete the backups from before the stream was deleted, recreated, rolled back or lost\n" +
           "messages. It also releases the last backup of an excluded stream, and the saved positions of deleted or recreated\n" +
           "consumers. No other command releases these backups.",
       ),
   )
     .addOption(flagOption("lostIn"))
-    .addOption(dryRunOption("show what would be released without releasing anything"))
+    .addOption(dryRunOption("show which backups would no longer be protected from deletion"))
     .addOption(jsonOption())
     .addHelpText("after", examples("release 20261218T1736 -r /backups/nats", "release ORDERS --dry-run"));
   passSiteOptions(command).action(

@@ -63,7 +63,8 @@ function deletedRows({ deleted, streams }: RepositoryStats): readonly (readonly 
     ],
     [
       "Exempt From Retention",
-      keptStreams.length > 0 && `earlier backups of ${shortCommaList(keptStreams)} (until released)`,
+      keptStreams.length > 0 &&
+        `earlier backups of ${shortCommaList(keptStreams)} (kept until you run relight release)`,
     ],
     ["Held Snapshots", heldSnapshots.length > 0 && shortCommaList(heldSnapshots)],
   ];

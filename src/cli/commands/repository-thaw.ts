@@ -26,12 +26,12 @@ export function registerThaw(parent: Command): void {
       )
       .argument(
         "[snapshot]",
-        "thaw only the data for this snapshot or point in time (default: all data, which requires no key)",
+        "snapshot or point in time to retrieve; requires a key (default: all data)",
         snapshotName,
       ),
   )
     .addOption(flagOption("days"))
-    .addOption(dryRunOption("show how much data would be thawed, without thawing it"))
+    .addOption(dryRunOption("only show how much data would be retrieved"))
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText("after", examples("thaw -r s3://backups/nats --dry-run", "thaw latest -r s3://backups/nats --days 3"));

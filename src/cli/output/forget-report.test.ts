@@ -36,7 +36,7 @@ it("forget groups 1,000 streams by their outcome, and limits the rows", () => {
 
 it("forget says what keeps more than the policy, and how to end it", () => {
   const text = render([summary("A", 0, ["held", "followed moments"]), summary("B", 0, ["before a loss"])]);
-  assert.match(text, /Held snapshots retain additional backups of APP\/A\.\n.*relight release ID/);
+  assert.match(text, /Snapshots protected by a hold retain additional backups of APP\/A\.\n.*relight release ID/);
   assert.match(text, /Unresolved data loss .* APP\/B\.\n.*relight release APP\/B/);
   assert.match(text, /--keep-point-in-time 0/);
 });

@@ -110,8 +110,8 @@ function explainExtraBackups(
   return [
     ...explain(
       "held",
-      "Held snapshots retain additional backups of",
-      ({ beyondPolicy }) => `Release each hold: ${release(beyondPolicy.get("held"))}`,
+      "Snapshots protected by a hold retain additional backups of",
+      ({ beyondPolicy }) => `To allow deletion, remove each hold: ${release(beyondPolicy.get("held"))}`,
     ),
     ...explain(
       "before a loss",

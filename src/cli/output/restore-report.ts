@@ -87,9 +87,9 @@ function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestor
 
 function printRelease(snapshot: string | undefined): void {
   if (!snapshot) return;
-  printText(`  The snapshot is held until ${timeText(safetyHoldEnd(snapshot))}.\n`);
+  printText(`  The snapshot is protected from deletion until ${timeText(safetyHoldEnd(snapshot))}.\n`);
   printText(suggest(hintWith`  To keep the snapshot longer: ${suggested`relight hold ${snapshot}`}\n`));
-  printText(suggest(hintWith`  To release the snapshot earlier: ${suggested`relight release ${snapshot}`}\n`));
+  printText(suggest(hintWith`  To remove the protection earlier: ${suggested`relight release ${snapshot}`}\n`));
 }
 
 function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {

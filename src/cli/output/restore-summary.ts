@@ -138,7 +138,9 @@ function printSnapshotHolds(results: readonly StreamRestoreResult[]): void {
   if (!results.some((result) => result.status === "restored" && result.done.safetySnapshot)) return;
   const days = String(safetyHoldDays);
   printText(
-    suggest(hintWith`Safety snapshots are held for ${days} days. To list them: ${suggested`relight snapshots`}\n`),
+    suggest(
+      hintWith`Safety snapshots are protected from deletion for ${days} days. To list them: ${suggested`relight snapshots`}\n`,
+    ),
   );
 }
 

@@ -140,8 +140,8 @@ function emptyStartStep(view: View, failed: readonly ServerHealth[], irreplaceab
   const order = isOne
     ? ""
     : view.rules.emptyReplicasOutvote
-      ? " Restart one server at a time and wait for its replicas to catch up. " +
-        "Two empty servers can outvote a server with data."
+      ? " Restart one server at a time and wait for its replicas to catch up. Otherwise, two empty servers can elect " +
+        "a leader that has no data."
       : " Leaders are elected only after all servers are online.";
   if (irreplaceable.length > 0) {
     const names = nameList(failed.map(({ name }) => name));

@@ -124,8 +124,9 @@ function withNotes(plan: ClusterPlan, ledger: Ledger | null, refused: readonly s
   }
   if (ledger === null) {
     notes.push(
-      "No cluster ledger is available. Relight cannot check whether backups cover unresponsive streams, detect " +
-        "deleted or recreated streams, or tell how long an operation has been stuck.",
+      "No cluster ledger (the record of earlier stream state) is available. Relight cannot detect deleted or " +
+        "recreated streams, or tell how long an operation has been stuck. It also cannot check whether backups cover " +
+        "unresponsive streams.",
     );
   }
   return { ...plan, notes };

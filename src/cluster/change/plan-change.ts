@@ -94,7 +94,7 @@ const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) =>
     block(
       "below-quorum",
       text,
-      "Recover the other replicas first. New, empty replicas could outvote the remaining replica.",
+      "Recover the other replicas first. Otherwise, the new replicas could elect a leader that has no data.",
     );
   }
   const silent = serversOfKind(view, "silent", "gone").filter((one) => !(group ?? []).includes(one.name));

@@ -12,7 +12,7 @@ export const checkMirrors: Check = {
       evidence: mirrors.map(({ account, stream, text }) => `${account} > ${stream}: ${text}`),
       hint:
         "Back up each mirror first, because it may contain messages that the origin stream has lost. Then recreate " +
-        `the mirror, which deletes its consumers: ${remakeMirrorCommand(mirrors[0]?.stream ?? "MIRROR")} (this ` +
-        "copies the whole origin stream again).",
+        `the mirror: ${remakeMirrorCommand(mirrors[0]?.stream ?? "MIRROR")} ` +
+        "(this deletes its consumers and copies the whole origin stream again).",
     }),
 };

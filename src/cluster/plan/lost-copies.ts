@@ -17,7 +17,7 @@ export function lostCopiesRisk(copies: readonly GivenUpStream[]): string {
   if (copies.length === 0) return "";
   const names = shortNameList(copies.map(({ account, stream }) => streamKey(account, stream)));
   return (
-    `stop the consumer applications of ${names} first, because a lost mirror or sourcing stream restarts from the ` +
+    `stop the consumer applications of ${names} first. A lost mirror or sourcing stream restarts from the ` +
     "beginning and may redeliver acknowledged messages; "
   );
 }

@@ -29,9 +29,7 @@ function crampedBlocker(servers: readonly string[], streams: string): Blocker {
   const names = servers.join(", ");
   return {
     code: "no-room",
-    text:
-      `not enough disk space on ${names}, where the meta leader would place a replica of ${streams} without ` +
-      "checking its size",
+    text: `not enough disk space on ${names} for a replica of ${streams}. The meta leader would place it there anyway`,
     hint: `Add a server with enough disk space, or increase the free storage on ${names} and restart it.`,
   };
 }
@@ -146,7 +144,7 @@ export function memoryOfServer(view: View, { name, lastSeen, aliveUntil }: Serve
   if (lastSeen === null) {
     return {
       young: false,
-      text: `Relight has never seen ${name} online, so only the account stream lists show which streams it stored`,
+      text: `Relight has never seen ${name} online, so it relies on each account's stream list to find that server's streams`,
     };
   }
   const gapMs = Math.max(0, Date.parse(aliveUntil) - Date.parse(lastSeen));

@@ -82,7 +82,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
       waitStep({
         id: `offline:${key}`,
         target,
-        why: `scaling down ${key} could keep a lost peer until the cluster marks ${unflagged.join(", ")} as offline`,
+        why: `the cluster has not marked ${unflagged.join(", ")} as offline yet, so scaling down ${key} could keep a lost replica`,
         verify: verifications.offlineFlagged,
         until: new Date(Date.parse(since) + rules.offlineAfterMs).toISOString(),
       }),

@@ -58,7 +58,7 @@ function stepsOf(view: View): readonly PlanStep[] {
         ? `Stop ${back.map(({ name }) => name).join(", ")}. ` +
           "A removed server may only rejoin with an empty store directory."
         : "Fix the network, or wait up to 24 s for the isolated leader to step down. " +
-          "Do not remove servers or run a meta rescue.";
+          "Do not remove servers or lower the meta group's quorum.";
     return [
       holdStep(
         "partition",

@@ -100,7 +100,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
         text,
         "To avoid duplicate deliveries, recreate the consumer with opt_start_seq " +
           `${floor === null ? "set after the last acknowledged message" : floor + 1}. ` +
-          `Whether or not you recreate it, pass ${shellCommand`--accept ${account}/${stream}`} to continue.`,
+          `To continue the recovery, with or without that change, pass ${shellCommand`--accept ${account}/${stream}`}.`,
         { target: { account, stream, consumer } },
       ),
     );

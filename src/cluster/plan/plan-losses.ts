@@ -22,8 +22,8 @@ import { originKey, originsOf, type View } from "./view.ts";
 
 /** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */
 const stillCharged =
-  ". The restore may exceed the account's storage limit, because this nats-server version counts a removed " +
-  "server's data until all servers are restarted";
+  ". The restore may exceed the account's storage limit. On this nats-server version, a removed server's data " +
+  "counts toward the limit until all servers are restarted";
 
 const bucketRisk =
   "old values will be restored as new revisions. Writes between the backup and the data loss are unrecoverable";
@@ -193,7 +193,7 @@ function restoreReason({ request }: View, { why }: LostStream, replicas: number)
 function hintWithoutBackup({ key, health, wentBack }: LostStream, pending: PendingRestore | null): string {
   if (pending !== null)
     return (
-      `Specify the backup that was in ${pending.backup} with ${Flag.backups}. ` +
+      `The unfinished restore used the backup in ${pending.backup}. Pass its current location to ${Flag.backups}. ` +
       `To skip the restore and keep the current state, pass ${Flag.accept}.`
     );
   if (isDamagedMirror(health))
@@ -275,10 +275,10 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
       `flow:${key}`,
       `${key} sources from ${origin} and may copy all messages a second time after the restore`,
       view.rules.copiesAnewFromNewOrigins
-        ? "Check the stream's message count 30 seconds after the restore. " +
-            "If the count has doubled, set the source's opt_start_seq to the last sourced sequence plus 1 in a " +
-            "configuration file, and restore the stream " +
-            "from its own backup: relight stream restore <backup> --if-exists replace --config <file>."
+        ? "Check the stream's message count 30 seconds after the restore. If the count has doubled, save the stream's " +
+            "configuration to a file. In that file, set the source's opt_start_seq to the last sourced sequence plus 1. " +
+            "Then restore the stream from its own backup: relight stream restore <backup> --if-exists replace --config " +
+            "<file>."
         : "Check the stream's message count after the restore. " +
             "If the count has doubled, restore the stream from its own backup.",
       { target },

@@ -49,7 +49,7 @@ const settleStep = ({ key, account, name }: StreamHealth): PlanStep =>
   waitStep({
     id: `consumers:${key}`,
     target: { account, stream: name },
-    why: `the consumers of ${key} are still changing, so another probe is required to detect lost positions`,
+    why: `the consumers of ${key} are still changing, so their positions must be checked again`,
     verify: verifications.leaderStable,
     waiting: true,
   });
@@ -66,9 +66,9 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
   const accept = shellCommand`--accept ${key}`;
   if (!loss.isInRepository) {
     return (
-      `No backup of this consumer was found. Specify a repository with ${Flag.repository}, or recreate the ` +
-      `consumer with opt_start_seq ${position + 1}. If you recreate the consumer or keep its current position, ` +
-      `pass ${accept}.`
+      `No backup of this consumer was found. Specify a repository with ${Flag.repository}. Without a backup, ` +
+      `either recreate the consumer with opt_start_seq ${position + 1} or keep its current position. Then pass ` +
+      `${accept}.`
     );
   }
   const undo = shellCommand`relight undo ${key} --consumer ${name} --at ${intactAt}`;
@@ -123,9 +123,8 @@ export function consumerRiskNotes({ streams }: View): readonly string[] {
   );
   if (labels.length === 0) return [];
   return [
-    `Consumers at risk (in memory, or fewer replicas than their stream): ${shortNameList(labels)}. ` +
-      "If their server lost its state, they may have redelivered or skipped messages. " +
-      "This cannot always be detected.",
+    `Consumers at risk (in memory, or fewer replicas than their stream): ${shortNameList(labels)}. They may have ` +
+      "redelivered or skipped messages if their server lost its data. Relight cannot always detect this.",
   ];
 }
 
@@ -143,9 +142,8 @@ function restoreStep(
     target: { account: stream.account, stream: stream.name },
     why: shortTextList(texts, 3),
     risk:
-      "messages processed after the backup may be redelivered. " +
-      "If the server cannot reset a consumer, the stream will be rebuilt with all its messages, and publishes " +
-      "will fail during the rebuild",
+      "messages processed after the backup may be redelivered. If the server cannot reset a consumer, the stream " +
+      "will be rebuilt with all its messages. Publishes will fail during the rebuild",
     precondition: [oneMetaLeader],
     after,
     verify: verifications.leaderStable,

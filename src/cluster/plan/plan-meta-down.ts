@@ -113,9 +113,9 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       id: "meta",
       by: "operator",
       why:
-        `${lostText}. Add ${countText(added, "new server")} to restore the meta group's quorum. ` +
-        "A server that reuses a lost server's name with an empty disk counts toward quorum immediately and does " +
-        "not enlarge the group.",
+        `${lostText}. Add ${countText(added, "new server")} to restore the meta group's quorum. You can reuse a lost ` +
+        "server's name with an empty disk. That server counts toward quorum immediately and does not enlarge the " +
+        "group.",
       risk: "a lost server that rejoins later will bring outdated state",
       precondition: [fenced],
       after,

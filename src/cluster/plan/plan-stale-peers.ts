@@ -25,8 +25,8 @@ export function planStalePeers(
       if (stream.leader === null || stream.kind !== "degraded") {
         if (stream.kind === "lost") continue;
         const hint =
-          "Salvage the stream. After the cluster marks the peer as offline, scale the stream down to 1 replica, " +
-          "then back up.";
+          "Save the stream's readable messages. Wait until the cluster marks the peer as offline. Then scale the " +
+          "stream down to 1 replica, and up to its original replica count.";
         steps.push(
           ask(`stale:${key}>${name}`, `${key} is waiting for peer ${name}, which was removed from the cluster`, hint),
         );

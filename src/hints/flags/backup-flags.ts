@@ -20,7 +20,7 @@ export const backupFlags = {
     value: "<time>",
     type: "duration",
     default: "7d",
-    help: "compare all backed-up messages with the server and repack them gradually over this period; 0 does it all now",
+    help: "spread the full comparison with the server, and repacking, over this period; 0 does both now",
   },
   repack: {
     name: "--repack",

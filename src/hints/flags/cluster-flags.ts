@@ -80,7 +80,7 @@ export const clusterFlags = {
     name: "--if-exists",
     value: "<what>",
     choices: ["merge"],
-    help: "restore all streams that lost messages and keep their newer messages (implies --restore for each)",
+    help: "restore lost messages to all affected streams, keeping newer messages; implies --restore",
   },
   wait: {
     name: "--wait",

@@ -114,7 +114,7 @@ export const repositoryFlags = {
     value: "<time>",
     type: "duration",
     default: "24h",
-    help: "how long unused data stays marked for deletion before it is deleted; also applies to data marked earlier",
+    help: "delay between marking data as unused and deleting it; also applies to data already marked",
   },
   maxRepackSize: {
     name: "--max-repack-size",
@@ -142,7 +142,7 @@ export const repositoryFlags = {
   writeOnly: { name: "--write-only", help: "create a key that can write and list backups, but cannot read messages" },
   removeOthers: {
     name: "--remove-others",
-    help: "remove all other keys; even if kept, they could not decrypt backups made after the rotation",
+    help: "remove all other keys (they cannot decrypt new backups)",
   },
   toRepository: { name: "--to", value: "<location>", help: "destination repository" },
   toPasswordFile: {

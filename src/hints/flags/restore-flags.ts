@@ -80,7 +80,7 @@ export const restoreFlags = {
   },
   safetySnapshot: {
     name: "--safety-snapshot",
-    help: "save the safety backup as a protected (held) snapshot in the repository instead of a directory",
+    help: "save the safety backup in the repository, protected from deletion, instead of in a directory",
   },
   lost: {
     name: "--lost",
@@ -91,7 +91,7 @@ export const restoreFlags = {
     name: "--to-site",
     value: "<name>",
     type: "site",
-    help: "site to restore into; required if another site's backups would modify existing streams",
+    help: "target site; required to modify existing streams using another site's backups",
   },
   salvage: {
     name: "--salvage",
@@ -107,7 +107,7 @@ export const restoreFlags = {
     value: "<time>",
     type: "duration",
     default: "10m",
-    help: "with --shard: how long a mirror or sourcing stream waits for the shard that restores its origin stream to start",
+    help: "with --shard: how long to wait for another shard to start, if a mirror or source depends on it",
   },
   mapAccount: {
     name: "--map-account",
@@ -129,7 +129,7 @@ export const restoreFlags = {
   },
   cancel: {
     name: "--cancel",
-    help: "cancel an interrupted undo and resume the stream's consumers (only before the undo's safety backup is saved)",
+    help: "cancel an interrupted undo and resume the stream's consumers (not possible after the safety backup)",
   },
   updateStreams: {
     name: "--update-streams",

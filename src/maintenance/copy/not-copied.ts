@@ -21,5 +21,8 @@ export async function holdsText(source: Repository, results: readonly CopiedSnap
   const held = await heldSnapshots(source);
   const ids = results.map(({ id }) => id).filter((id) => held.has(id));
   if (ids.length === 0) return undefined;
-  return `holds are not copied, so retention in the destination may delete ${shortNameList(ids)}. To prevent this, also run relight hold on the destination repository`;
+  return (
+    "deletion protection (relight hold) is not copied, so retention in the destination may delete " +
+    `${shortNameList(ids)}. To prevent this, also run relight hold on the destination repository`
+  );
 }

@@ -99,6 +99,6 @@ async function refuseLoss(own: Repository, site: KnownSite, withBackups: readonl
   const held = [...(await heldSnapshots(own))];
   if (held.length === 0) return;
   throw new RelightError("USAGE", `site ${site.name} has ${countText(held.length, "held snapshot")}`, {
-    hint: hintWith`Release the held snapshots first: ${suggested`relight release ${held[0] ?? ""} --site ${site.name}`}`,
+    hint: hintWith`First remove the holds that protect the snapshots from deletion: ${suggested`relight release ${held[0] ?? ""} --site ${site.name}`}`,
   });
 }

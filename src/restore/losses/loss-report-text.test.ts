@@ -44,7 +44,7 @@ describe("the summary of a restore", () => {
         "Restored:",
         "  SHOP/ORDERS: 200 messages.",
         "Not restored (still in a backup):",
-        "  ORDERS: 1,800 messages are only in the backup from 2026-12-18 03:05:00 UTC. Relight will report data loss until you restore the data or release the backup. To restore the messages:",
+        "  ORDERS: 1,800 messages are only in the backup from 2026-12-18 03:05:00 UTC. Relight will report data loss until you restore the data or accept the loss with relight release. To restore the messages:",
         "    relight undo ORDERS",
         "Unrecoverable:",
         `  ORDERS: lost 1 message written ${window}.`,

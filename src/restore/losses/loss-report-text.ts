@@ -84,8 +84,8 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
 function reminderText({ reason, expiresAt }: PlainDataInBackup): string {
   const expiry = expiresAt ? `, or until max_age expires the messages on ${timeText(expiresAt)}` : "";
   return reason === "history"
-    ? `Relight will show a warning until you restore the older messages or release the backup${expiry}.`
-    : `Relight will report data loss until you restore the data or release the backup${expiry}.`;
+    ? `Relight will show a warning until you restore the older messages or discard them with relight release${expiry}.`
+    : `Relight will report data loss until you restore the data or accept the loss with relight release${expiry}.`;
 }
 
 /** What the server lacks, and the words before the command. */

@@ -143,8 +143,9 @@ export function limitRefusals(
       refusals.push({
         code: "account-reservation",
         text:
-          `the restore would exceed the account's ${mebibytes(limit)} limit. The server temporarily reserves ` +
-          `${mebibytes(unpacked * factor)} for the archive, in addition to ${mebibytes(reserved + reserve)} for max_bytes of all streams`,
+          `the restore would exceed the account's ${mebibytes(limit)} limit. Streams reserve ` +
+          `${mebibytes(reserved + reserve)} (max_bytes), and the restore temporarily needs another ` +
+          `${mebibytes(unpacked * factor)}`,
         hint: `For the duration of the restore, raise the account's limit by ${mebibytes(2 ** 20 + reserved + reserve + unpacked * factor - limit)}, or lower the max_bytes of a stream.`,
       });
     }

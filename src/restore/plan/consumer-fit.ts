@@ -55,7 +55,7 @@ export class ConsumerFit {
     if (filter === undefined) return undefined;
     const server = `nats-server ${this.#target.version.text}`;
     if (more.length > 0 && this.#stream.retention === "workqueue" && this.#consumers > 1) {
-      return `${server} does not support filter_subjects, and without a filter the consumer would take other consumers' messages`;
+      return `${server} does not support filter_subjects. Without a filter, the consumer would take other consumers' messages`;
     }
     const { subjects, absent } = reachingSubjects(this.#stream, this.#target);
     const needs = `${server} requires the filter to match a stream subject`;

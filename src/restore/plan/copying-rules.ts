@@ -118,7 +118,7 @@ export const copyingRules: readonly ConfigRule[] = [
   {
     broken: (config) => !isMapping(republishOf(config) ?? {}),
     text: "republish.dest is not a valid mapping for republish.src",
-    hint: 'If src or dest ends with ">", both must. In dest, use $1 for the first "*" in src and $2 for the second.',
+    hint: 'Use a trailing ">" in both src and dest, or in neither. In dest, use $1 for the first "*" in src and $2 for the second.',
   },
   {
     until: 10,

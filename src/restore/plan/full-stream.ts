@@ -24,8 +24,7 @@ export function fullWarnings(config: StreamConfig, size: Size, areBehindLive = f
     const dropsJobs = limit !== undefined && config.retention === "workqueue";
     return dropsJobs ? [`${full}, so each new job will evict an old job. Raise the limit first`] : [];
   }
-  const effect =
-    "new messages will evict existing messages first, although the restored messages are older. Raise the limit first";
+  const effect = "new messages will evict existing messages before the older, restored ones. Raise the limit first";
   if (limit) return [`${full}, so ${effect}`];
   const mayFillSubject = size.messages >= limitOf(config.max_msgs_per_subject);
   return mayFillSubject ? [`once a subject reaches max_msgs_per_subject, ${effect}`] : [];

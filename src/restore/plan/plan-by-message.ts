@@ -84,7 +84,7 @@ export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, targe
   if (gaps > mostGaps) {
     refuse(
       "memory-gaps",
-      `too many deleted sequence numbers (${gaps}): each would require publishing and deleting a placeholder message`,
+      `too many deleted sequence numbers (${gaps}): the restore would have to publish and delete a placeholder message for each one`,
     );
   }
   return refusals;
@@ -107,10 +107,10 @@ export function messageWarnings(
   } else if (facts.messages > 0) {
     warnings.push(
       `${server} cannot restore directly to memory storage, so messages are republished. They keep their sequence numbers, but get ` +
-        "new timestamps and may lose headers that the server would process again",
+        "new timestamps. Headers that the server acts on may be removed",
     );
     if (mayMirror(facts, target)) {
-      warnings.push("preserving timestamps requires account limits that allow one additional file stream");
+      warnings.push("to preserve timestamps, raise the account's limits to allow one more file stream");
     }
     if (!isAtLeast(target.version, 2, 10)) {
       warnings.push("messages are published to the stream's own subjects, so subscribers will receive them again");
@@ -119,8 +119,8 @@ export function messageWarnings(
   }
   if (facts.consumers.some((consumer) => (consumer.state?.ack_floor.stream_seq ?? 0) > 0)) {
     warnings.push(
-      "consumers are recreated, so their delivery counts restart at 1. Consumers that have acknowledged messages " +
-        "resume after their ack floor (deliver policy by_start_sequence)",
+      "consumers are recreated, so their delivery counts restart at 1. Consumers with an ack floor resume after " +
+        "it, using deliver policy by_start_sequence",
     );
   }
   return warnings;

@@ -258,19 +258,19 @@ describe("the plan of a restore", () => {
     assert.match(warnings, /"both": filter_subjects .* all subjects/);
     assert.deepEqual(plan({ facts: { consumers }, version: "2.10.26" }).warnings, []);
     const sources = { config: { sources: [{ name: "A" }] }, target: { clustered: true } };
-    assert.match(plan({ ...sources, version: "2.15.1" }).warnings.join(), /re-copies all messages/);
+    assert.match(plan({ ...sources, version: "2.15.1" }).warnings.join(), /re-copies all its messages/);
     assert.match(
       plan({ ...sources, version: "2.15.1" }).warnings.join(),
       /Restore the stream and its sources in one run/,
     );
-    assert.doesNotMatch(plan({ ...sources, version: "2.14.6" }).warnings.join(), /re-cop(y|ies) all messages/);
+    assert.doesNotMatch(plan({ ...sources, version: "2.14.6" }).warnings.join(), /re-cop(y|ies) all its messages/);
     // The archives for such streams cannot contain the positions in the sources.
     const memory = { config: { ...sources.config, storage: "memory" as const }, facts: { format: "v2" as const } };
     const gap = { config: sources.config, facts: { format: "v2" as const, largestGap: 2_000_000 } };
     for (const target of [{ clustered: true }, { clustered: false }]) {
       const told = [memory, gap].map((one) => plan({ ...one, target, version: "2.15.1" }).warnings.join());
-      assert.match(told[0] ?? "", /re-copy all messages.* Pass --storage file/);
-      assert.match(told[1] ?? "", /very large sequence gaps.* re-copy all messages/);
+      assert.match(told[0] ?? "", /re-copy all its messages.* pass --storage file/);
+      assert.match(told[1] ?? "", /very large sequence gaps.* re-copy all its messages/);
       assert.doesNotMatch(told.join(), /sources in one run/);
     }
   });

@@ -37,7 +37,8 @@ export function tailWarnings({ reason, name, skipping = [], restored, history }:
     isHeldBack &&
       history.messages > 0 &&
       restored.bytes >= noticeableBytes &&
-      `consumer "${name}" is so far behind that most of the stream has to be restored. If the consumer is unused, pass ${Flag.after} instead of ${Flag.tail}`,
+      `consumer "${name}" is so far behind that most of the stream has to be restored. If the consumer is unused, ` +
+        `choose a start time with ${Flag.after} instead of ${Flag.tail}`,
     restored.messages === 0 &&
       history.messages > 0 &&
       "no messages will be restored, because the requested start is after the last message",

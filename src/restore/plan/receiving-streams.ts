@@ -42,7 +42,8 @@ export const queueOriginWarnings = (config: StreamConfig, streams: readonly Stre
     .filter((one) => originNames(config).includes(one.config.name) && one.config.retention === "workqueue")
     .map(
       ({ config: { name } }) =>
-        `"${name}" may fill up, because it may retain jobs that are copied in the first 10 s after this stream is rebuilt. Stop its publishers during that time`,
+        `work queue "${name}" may fill up. Jobs copied from it in the first 10 s after the rebuild may stay in the ` +
+        "queue. Stop its publishers during that time",
     );
 
 /** What an append brings a copy or a target of `republish`. */
@@ -64,7 +65,9 @@ export function staleReadFaults(origin: string, copies: readonly StreamInfo[], l
     ({ config, state }) => config.mirror && config.mirror_direct && state.messages > 0 && state.last_seq > last,
   );
   return stale.map(({ config: { name } }) => ({
-    text: `mirror "${name}" has mirror_direct enabled and still contains messages newer than the backup, so some reads of "${origin}" will return them`,
+    text:
+      `some reads of "${origin}" will return messages newer than the backup. Mirror "${name}" still contains them ` +
+      "and has mirror_direct enabled",
     hint: `Recreate the mirror, or disable mirror_direct: ${shellCommand`nats stream edit ${name} --no-allow-mirror-direct`}`,
   }));
 }
@@ -92,6 +95,8 @@ export function keptForCopiesWarnings(config: StreamConfig, streams: readonly St
   if (config.retention !== "interest" || limits.length === 0 || !hasCopies) return [];
   const effect = config.discard === "new" ? "reject new messages" : "evict unread messages";
   return [
-    `the stream will retain all messages for 3 min after it is rebuilt, until mirrors and sourcing streams reconnect. During that time, ${limits.join(" or ")} may ${effect}. Raise the limit first, or append the messages instead`,
+    "the stream will retain all messages for 3 min after it is rebuilt, while mirrors and sourcing streams " +
+      `reconnect. It may reach ${limits.join(" or ")} and ${effect}. Raise the limit first, or append the messages ` +
+      "instead",
   ];
 }

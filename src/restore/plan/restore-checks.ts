@@ -173,7 +173,7 @@ const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) =>
 };
 
 const keepLeader =
-  "avoid leader changes until the stream has copied a new message from each source. Only the first leader knows the source positions";
+  "avoid leader changes until the stream has copied a new message from each source. A new leader would not know where to resume copying";
 
 const checkSources: WarningCheck = ({ config, target, route, rules, options }) => {
   if ((config.sources?.length ?? 0) === 0 || !rules.remembersOrigins) return [];
@@ -182,17 +182,18 @@ const checkSources: WarningCheck = ({ config, target, route, rules, options }) =
   if (route === "as-is") {
     return [
       config.storage === "memory"
-        ? "source positions are not restored for a memory stream. The stream will re-copy all messages from sources that have a new " +
-          `creation time (as most restored streams do). Pass ${Flag.storage} file, or ${Flag.streamConfig} without sources`
-        : "source positions are not restored for a stream with very large sequence gaps. The stream will re-copy all messages from " +
-          `sources that have a new creation time. Pass ${Flag.streamConfig} without sources`,
+        ? "source positions are not restored for a memory stream. If a source was recreated, as it is by most " +
+          `restores, the stream will re-copy all its messages. To avoid duplicates, pass ${Flag.storage} file, or ` +
+          `${Flag.streamConfig} without sources`
+        : "source positions are not restored for a stream with very large sequence gaps. If a source was recreated, " +
+          `the stream will re-copy all its messages. To avoid duplicates, pass ${Flag.streamConfig} without sources`,
     ];
   }
   if (!target.clustered) return [];
   return [
-    "this server version re-copies all messages from a source that was restored in a cluster, because its creation time " +
-      `changes. Restore the stream and its sources in one run, or pass ${Flag.streamConfig} without sources` +
-      (Number(config.num_replicas ?? 1) > 1 ? `. Also ${keepLeader}` : ""),
+    "restoring a source in a cluster changes its creation time, so this server version re-copies all its " +
+      `messages. Restore the stream and its sources in one run, or pass ${Flag.streamConfig} without ` +
+      `sources${Number(config.num_replicas ?? 1) > 1 ? `. Also ${keepLeader}` : ""}`,
   ];
 };
 

@@ -90,7 +90,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       const first = [...messages(9), { subject: "S", payload: "atomic", headers: batch }];
       const { result, left } = await replace(session, { storage: "memory", allow_atomic: true }, [first, messages(5)]);
       assert.deepEqual([result.status, result.plan?.route, left], ["restored", "by-message", 10]);
-      assert.match(String(result.plan?.warnings), /account limits that allow one additional file stream/);
+      assert.match(String(result.plan?.warnings), /account's limits to allow one more file stream/);
     });
 
     it("publishes into memory where the server has no room for a temporary stream", async () => {

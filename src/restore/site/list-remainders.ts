@@ -71,8 +71,8 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
     ),
     ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
       if (id === undefined) return [];
-      const hint = `Release the snapshot when you no longer need it: ${shellCommand`relight release ${id}`}`;
-      const text = `saved the previous state as snapshot ${id} (held until ${timeText(safetyHoldEnd(id))})`;
+      const hint = `When you no longer need the snapshot, allow its deletion: ${shellCommand`relight release ${id}`}`;
+      const text = `saved the previous state as snapshot ${id} (protected from deletion until ${timeText(safetyHoldEnd(id))})`;
       return { code: "held", about: name, text, hint };
     }),
   ]);
