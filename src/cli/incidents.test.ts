@@ -71,7 +71,7 @@ describe("streams that were lost together", () => {
     );
   });
 
-  it("are merged with one plan and one line each, if they are more than three", async () => {
+  it("are merged with one plan and one line each, if they are more than three, except by a shard", async () => {
     await using story = await start();
     const names = ["A", "B", "C", "D"];
     await fill(story, names);
@@ -80,6 +80,11 @@ describe("streams that were lost together", () => {
     assert.deepEqual(output.match(/^Plan for .*/gm), ["Plan for 4 streams:"]);
     assert.equal(output.match(/^ok +[A-D]: restored 3 messages$/gm)?.length, 4, output);
     assert.deepEqual(await counts(story), { A: 3, B: 3, C: 3, D: 3 });
+
+    await lose(story, names);
+    const flags = ["--if-exists", "merge", "--yes", "--shard", "0/1", "-s", story.server.server.url];
+    const ofShard = await printed(story, "restore", "latest", ...flags);
+    assert.equal(ofShard.match(/^Done in .* stream "[A-D]"/gm)?.length, 4, ofShard);
   });
 
   it("are not released together with a later purge of one of them", widens, async () => {

@@ -1,5 +1,6 @@
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { fewMerges } from "../../restore/merge/report/many-merges.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/site/shards/restore-shard.ts";
@@ -40,10 +41,13 @@ export function accountRenderer(
   const summary = new RestoreSummary();
   const events = restoreEvents(printTimes, summary);
   let isMany = false;
+  let maxDetailed = maxDetailedMerges;
   return {
     ...events,
     eventText: (event, screen) => {
-      if (event.kind === "starting") isMany = isMerge && event.streams > maxDetailedMerges;
+      // A summary comes only at the end. A shard has no progress bar, so its log needs each result as it arrives.
+      if (event.kind === "joined") maxDetailed = fewMerges;
+      if (event.kind === "starting") isMany = isMerge && event.streams > maxDetailed;
       if (isMany && event.kind === "asking") return printManyPlans(event.plans);
       // The summary only counts a stream that was skipped without a merge, such as the MQTT sessions.
       if (isMany && event.kind === "result" && event.result.status === "skipped" && !hasMergePlan(event.result))
