@@ -71,6 +71,7 @@ export class Copies {
         retainedAt: thinned ? now : last.retainedAt,
         lockFailure: thinned ? thinned.lockFailure : last.lockFailure,
         lifecycle,
+        durationMs: elapsedMs(view.clock, startedAt),
       });
       const parts = [
         `copied ${countText(copied, "snapshot")} to ${name}`,
@@ -88,9 +89,10 @@ export class Copies {
     } catch (thrown) {
       this.#opened.delete(name);
       const { message: text, hint } = asRelightError(thrown);
+      const durationMs = elapsedMs(view.clock, startedAt);
+      const failedRun = { ...last, lifecycle, copied: 0, failure: { text, hint }, durationMs };
       // Best effort: the repository itself may be what failed.
-      if (!signal.aborted)
-        await reportOf(repository, kind, { ...last, lifecycle, copied: 0, failure: { text, hint } }).catch(() => {});
+      if (!signal.aborted) await reportOf(repository, kind, failedRun).catch(() => {});
       throw thrown;
     }
   }

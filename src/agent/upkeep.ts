@@ -19,9 +19,11 @@ import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { deleteSpare } from "../repository/store/deletions.ts";
 import { findingsText } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
+import { systemClock } from "../system/clock.ts";
 import { countText, formatBytes, groupDigits, shortCommaList } from "../text/text.ts";
 import { dayMs } from "../time/duration.ts";
 import type { JobContext } from "./job-context.ts";
+import { elapsedMs } from "./log-details.ts";
 
 /** Older reports are deleted, except the newest one of each kind. */
 const reportsMs = 400 * dayMs;
@@ -54,6 +56,7 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
 
 /** Does the same as `thinOut`, and writes that down. */
 export async function retain({ repository, settings, signal }: UpkeepContext): Promise<UpkeepResult> {
+  const startedAt = systemClock.monotonic();
   const policy = await resolveAccountNames(repository, settings.retention.policy);
   const { details, ...retention } = await thinOut(repository, { ...settings.retention, policy }, signal);
   await deleteOldReports(repository);
@@ -63,7 +66,7 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
       ignoring("STORE_DENIED", "FILE_SYSTEM"),
     );
   }
-  await reportOf(repository, "retention", retention);
+  await reportOf(repository, "retention", { ...retention, durationMs: elapsedMs(systemClock, startedAt) });
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
   const text = `retention deleted ${countText(forgotten, "snapshot")}, kept ${groupDigits(kept)} and freed ${formatBytes(freedBytes)}${details}`;
   const ofLocks = lockFailure?.text ?? lockWarning;

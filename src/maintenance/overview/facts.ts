@@ -1,4 +1,10 @@
-import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports/reports.ts";
+import {
+  listReports,
+  type ReportName,
+  readIntactReport,
+  type TimedReport,
+  writeReport,
+} from "../../repository/reports/reports.ts";
 import { type CopyTarget, coverage, type FileTargets, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
@@ -35,7 +41,7 @@ export interface AgentReports {
   readonly verification: VerifiedRepository;
   /** How far the replicas of each stream were read, and what was found. */
   readonly replicas: ReplicasReport;
-  readonly retention: {
+  readonly retention: TimedReport & {
     readonly forgotten: number;
     readonly kept: number;
     readonly freedBytes: number;
@@ -102,7 +108,7 @@ export type WorkFailures = Partial<
 >;
 
 /** What the last run copied to a further repository, and what is there since the last one that succeeded. */
-export interface CopyReport {
+export interface CopyReport extends TimedReport {
   /** The address that it was copied to. */
   readonly place: string;
   readonly copied: number;

@@ -15,6 +15,11 @@ export interface ReportName {
   readonly time: Date;
 }
 
+/** Part of the reports of verifications, retention runs, copies and restores. Releases up to 1.2.0 did not record it. */
+export interface TimedReport {
+  readonly durationMs?: number | undefined;
+}
+
 /** The report kind for changes made on the web page. */
 export const changeKind = "page-change";
 

@@ -3,7 +3,7 @@ import { isOtherSite } from "../../jetstream/site-of.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { withFollowed } from "../log/latest-followed.ts";
-import { listReports, type ReportName, readReport, writeReport } from "../reports/reports.ts";
+import { listReports, type ReportName, readReport, type TimedReport, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
@@ -132,6 +132,7 @@ export const restoredState = ({ created, state }: StreamInfo): RestoredState => 
 export async function recordRestore(
   repository: Repository,
   restored: RestoredStream | readonly RestoredStream[],
+  { durationMs }: TimedReport = {},
 ): Promise<void> {
   const runs = await lastRuns(repository);
   const [entries, site] = [mergeEntries(runs), runs.at(-1)?.site];
@@ -147,7 +148,7 @@ export async function recordRestore(
     const undoes = [...new Set((await Promise.all(lasts.map((last) => undoneBy(repository, last, one)))).flat())];
     streams.push({ ...one, at, undoes, isElsewhere: isOtherSite(site, one.site) });
   });
-  await writeReport(repository, restoreKind, { streams });
+  await writeReport(repository, restoreKind, { streams, durationMs });
 }
 
 export interface RestoreSearch {

@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { isRelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { groupDigits, timeText } from "../../text/text.ts";
@@ -267,6 +268,7 @@ export async function verifyAndReport(
   repository: Repository,
   { accepts, mustReport = accepts, ...options }: ReportOptions = {},
 ): Promise<VerifiedRepository> {
+  const startedAt = systemClock.monotonic();
   const last = await lastVerification(repository, undefined, options.shard);
   const { damages: known = [], accepted: earlier = [] } = last ?? {};
   const suspects = new Map([...earlier, ...known].map((one) => [one.object, one]));
@@ -278,7 +280,8 @@ export async function verifyAndReport(
   const now = accepts ? { at: (await repository.store.now()).toISOString(), seen } : undefined;
   const { damages, accepted } = acceptDamage(found.damages, { earlier, now });
   const report = { ...found, damages: damages.slice(0, reportedDamages), accepted: withEachSnapshotOnce(accepted) };
-  const writing = writeReport(repository, verificationKind(options.shard), report);
+  const durationMs = Math.round(systemClock.monotonic() - startedAt);
+  const writing = writeReport(repository, verificationKind(options.shard), { ...report, durationMs });
   await (mustReport ? writing : ifWritable(writing));
   return { ...found, damages, accepted };
 }

@@ -41,9 +41,14 @@ export class RestoreLog implements AsyncDisposable {
   #writing: Promise<void> = Promise.resolve();
   #hasAnnounced = false;
   #hasWarned = false;
+  /** By `Clock.monotonic`. */
+  #startedAt: number;
+  /** From the start of the run until the latest stream was complete. */
+  #durationMs = 0;
 
   constructor(session: Session, options: LogOptions) {
     this.#session = session;
+    this.#startedAt = clockOf(options).monotonic();
     const { repository = options.recordIn } = options;
     const fromSite = repository?.target === repository ? options.fromSite : repository?.site?.id;
     this.#options = { ...options, repository: repository?.target, fromSite };
@@ -51,6 +56,8 @@ export class RestoreLog implements AsyncDisposable {
 
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
   async announce(streams: readonly string[]): Promise<void> {
+    // The time that the operator took to confirm the plan is not part of the restore.
+    if (!this.#hasAnnounced) this.#startedAt = clockOf(this.#options).monotonic();
     await this.#announce(streams, this.#notices);
     for (const stream of streams) this.#announced.add(stream);
   }
@@ -81,6 +88,7 @@ export class RestoreLog implements AsyncDisposable {
   add(restored: LoggedStream): void {
     if (!this.#options.repository) return;
     this.#waiting.push(restored);
+    this.#durationMs = Math.round(clockOf(this.#options).monotonic() - this.#startedAt);
     this.#stopTimer ??= clockOf(this.#options).after(gatherMs, () => this.#flush());
   }
 
@@ -124,6 +132,7 @@ export class RestoreLog implements AsyncDisposable {
               fromSite: id === undefined ? undefined : { id, backups, compared: one.compared },
             };
           }),
+          { durationMs: this.#durationMs },
         ),
       );
     });
