@@ -306,6 +306,17 @@ describe("the Helm chart", { skip }, () => {
     }
   });
 
+  it("routes only the path of the public URL to the web UI", () => {
+    const paths = { "https://a.example": "/", "https://a.example/ops/relight/": "/ops/relight", $URL: "/" };
+    for (const [url, path] of Object.entries(paths)) {
+      const all = render({
+        configuration: { ...parse(inBucket), web: { users_file: "u", public_url: url } },
+        ingress: { enabled: true, host: "a.example" },
+      });
+      assert.ok(JSON.stringify(all).includes(`"path":"${path}","pathType"`), url);
+    }
+  });
+
   it("supports imagePullSecrets, serviceAccount, envFrom and service.port", () => {
     const text = JSON.stringify(
       render({

@@ -49,9 +49,13 @@ export class PageFront implements Disposable {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? "/", "http://localhost");
-    const { pathname } = url;
     const method = request.method === "HEAD" ? "GET" : request.method;
     this.#door.check(request);
+    const basePath = this.#door.settings.proxy?.pathname ?? "/";
+    if (`${url.pathname}/` === basePath) return void response.writeHead(308, { location: basePath }).end();
+    // Some proxies strip the public URL's path, and others pass it on.
+    if (url.pathname.startsWith(basePath)) url.pathname = url.pathname.slice(basePath.length - 1);
+    const { pathname } = url;
     if (!pathname.startsWith("/api/") && method === "GET") {
       return await respond(request, response, pageFile(pathname));
     }

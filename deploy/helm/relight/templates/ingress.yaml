@@ -21,7 +21,7 @@ spec:
     - host: {{ quote $ingress.host }}
       http:
         paths:
-          - path: /
+          - path: {{ toString $web.publicurl | regexFind "^https://[^/]+/[^?#$]*$" | urlParse | pluck "path" | first | trimSuffix "/" | default "/" | quote }}
             pathType: Prefix
             backend:
               service: { name: {{ include "relight.name" . }}, port: { name: http } }

@@ -126,12 +126,17 @@ function valid<Value>(fault: string, parse: () => Value): Value {
 
 function proxyAddress(typed: string): URL {
   const url = URL.parse(typed);
-  if (url?.protocol === "https:" && url.pathname === "/" && !hasUserInfo(typed)) return url;
+  if (url?.protocol === "https:" && !hasUserInfo(typed)) {
+    // The UI uses relative URLs, which resolve below the path only if it ends in a slash.
+    url.pathname = `${url.pathname}/`.replace(/\/+/g, "/");
+    // A proxy may or may not strip the path, so this prefix could not be told from the UI's own routes.
+    if (!url.pathname.startsWith("/api/")) return url;
+  }
   throw new RelightError(
     "USAGE",
     `invalid proxy URL "${redactUrl(typed)}": expected a URL such as https://relight.example.com`,
     {
-      hint: "Use an https URL with a dedicated host name or port. Serving the web UI under a subpath is not supported.",
+      hint: "Use an https URL without credentials. It can have a path such as /relight/, but not one under /api/.",
     },
   );
 }

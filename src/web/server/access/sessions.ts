@@ -107,7 +107,10 @@ export class Sessions {
 
   #cookie(request: IncomingMessage, secret: string): string {
     const { tls, proxy } = this.#settings;
-    return `${nameIn(request)}=${secret}; Path=/; HttpOnly; SameSite=Strict${tls || proxy ? "; Secure" : ""}`;
+    // Without Path, the browser scopes the cookie to the API directory of the URL that it used. Other applications on
+    // a shared host then never receive the cookie, and a port forward that bypasses the proxy still works.
+    const scope = proxy && proxy.pathname !== "/" ? "" : "; Path=/";
+    return `${nameIn(request)}=${secret}${scope}; HttpOnly; SameSite=Strict${tls || proxy ? "; Secure" : ""}`;
   }
 }
 
