@@ -34,8 +34,8 @@ const order: Readonly<Record<string, string>> = {
   source: "merge tail",
   system: "workers files",
   web: "ui server",
-  "web/server": "changes documents access http",
-  "web/ui": "overview backups stream cluster drills parts",
+  "web/server": "activity changes documents access http",
+  "web/ui": "overview activity settings backups stream cluster drills parts",
 };
 
 /** What may use the real clock and real timers all the same, and why. */

@@ -10,44 +10,10 @@ import type { OverviewDocument } from "../../src/web/server/api.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { openBrowser } from "../../test/support/page/open-browser.ts";
 import { RunningDemo } from "../../test/support/page/running-demo.ts";
-import { empty, locked, many, safe, shop, unreadable } from "../../test/support/page/scenes.ts";
-import { type Answers, StandInServer } from "../../test/support/page/stand-in-server.ts";
+import { many, safe, shop } from "../../test/support/page/scenes.ts";
+import { StandInServer } from "../../test/support/page/stand-in-server.ts";
+import { type View, views } from "../../test/support/page/views.ts";
 import { root } from "../project-root.ts";
-
-const stream = "#/streams/APP/ORDERS";
-
-interface View {
-  readonly answers: Answers;
-  readonly hash?: string;
-  /** What somebody does before the picture is taken. */
-  readonly act?: (page: Page) => Promise<void>;
-}
-
-const views: Readonly<Record<string, View>> = {
-  wrong: { answers: shop },
-  safe: { answers: safe },
-  many: { answers: many, act: (page) => page.mouse.wheel(0, 90_000) },
-  empty: { answers: empty },
-  unreadable: { answers: unreadable },
-  "sign-in": { answers: locked, act: (page) => signIn(page) },
-  stream: { answers: shop, hash: stream, act: (page) => page.locator("summary").first().click() },
-  plan: { answers: shop, hash: stream, act: (page) => page.getByRole("button", { name: "Show the plan" }).click() },
-  undo: { answers: shop, hash: `${stream}?undo=last`, act: (page) => page.getByText("Planned changes").waitFor() },
-  restoring: { answers: shop, hash: `${stream}?job=7` },
-  cluster: { answers: shop, hash: "#/cluster" },
-  recovery: { answers: shop, hash: "#/cluster?gone=n3" },
-  recovering: { answers: shop, hash: "#/cluster?gone=n3&job=8" },
-  drills: { answers: shop, hash: "#/drills" },
-  report: { answers: shop, hash: "#/drills/d2" },
-  paper: { answers: shop, hash: "#/drills/d0", act: (page) => page.emulateMedia({ media: "print" }) },
-};
-
-async function signIn(page: Page): Promise<void> {
-  await page.getByLabel("Name").fill("alice");
-  await page.getByLabel("Password").fill("wrong");
-  await page.getByRole("button").click();
-  await page.getByRole("alert").getByText("invalid").waitFor();
-}
 
 const browser = await openBrowser();
 await using server = await StandInServer.start(shop);
@@ -89,6 +55,8 @@ async function picturesOfDemo(directory: string): Promise<void> {
   const hashes = {
     stream: orders,
     undo: `${orders}?undo=last`,
+    activity: "activity",
+    settings: "settings",
     backups: "backups",
     restore: "restore",
     cluster: "cluster",
@@ -99,13 +67,14 @@ async function picturesOfDemo(directory: string): Promise<void> {
     for (const [name, hash] of Object.entries(hashes)) {
       await page.evaluate(`location.hash = "#/${hash}"`);
       await page.waitForTimeout(700);
-      for (const width of [390, 1280]) {
+      for (const width of [390, 1366]) {
         await page.setViewportSize({ width, height: 780 });
         await page.waitForTimeout(200);
         await page.screenshot({ path: resolve(directory, `demo-${trouble}-${name}-${width}.png`), fullPage: true });
       }
     }
   };
+  await everyView("healthy");
   for (const [typed, headline] of [
     ["purge", /^Data loss in ORDERS/],
     ["delete", /^Data loss in 2 streams/],
@@ -127,16 +96,14 @@ const wanted = new RegExp(pattern);
 if (directory === undefined) {
   await using demo = new RunningDemo();
   const page = await openDemo(demo);
-  // Until then, the streams have no growth to show.
-  await page.waitForTimeout(30_000);
-  await page.setViewportSize({ width: 1200, height: 720 });
-  await page.reload();
-  await page.locator("td.trend svg").first().waitFor();
+  demo.type("purge");
+  await page.setViewportSize({ width: 1366, height: 720 });
+  await page.locator("table.problems").waitFor();
   await page.screenshot({ path: join(root, "docs", "page.png"), fullPage: true });
 } else {
   mkdirSync(resolve(directory), { recursive: true });
   for (const [name, view] of Object.entries(views)) {
-    for (const width of [390, 800, 1280]) {
+    for (const width of [390, 1366, 1920]) {
       for (const colorScheme of ["light", "dark"] as const) {
         const file = `${name}-${width}-${colorScheme}.png`;
         if (!wanted.test(file)) continue;

@@ -37,6 +37,8 @@ export interface PreparedPage {
   readonly address: (port: number) => string;
   /** Undefined: the agent speaks plain HTTP. */
   readonly tls: RenewedCertificate | undefined;
+  /** Undefined unless the certificate has expired or expires soon. */
+  readonly certificateWarning: (nowMs: number) => Failure | undefined;
   /** The caller disposes the page. `repository` and `view` must stay usable until then. */
   readonly open: (repository: Repository, view: RepositoryView, agent: PageAgent) => AgentPage;
   /** A page that shows only why the repository cannot be opened. The caller disposes it. */

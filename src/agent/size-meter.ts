@@ -1,4 +1,5 @@
 import { logExtent } from "../repository/log/log-names.ts";
+import type { Repository } from "../repository/repository.ts";
 import { hourMs } from "../time/duration.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -37,8 +38,14 @@ export class SizeMeter {
 
   async #measure(): Promise<void> {
     const { repository, view, signal } = this.#context;
-    const packBytes = (await repository.packs()).reduce((sum, { bytes }) => sum + bytes, 0);
-    const log = await logExtent(repository.store);
-    if (!signal.aborted) view.storedBytes = packBytes + (log?.bytes ?? 0);
+    const bytes = await measureStoredBytes(repository);
+    if (!signal.aborted) view.storedBytes = bytes;
   }
+}
+
+/** The size of the packs and the log. Throws the store's errors. */
+export async function measureStoredBytes(repository: Repository): Promise<number> {
+  const packBytes = (await repository.packs()).reduce((sum, { bytes }) => sum + bytes, 0);
+  const log = await logExtent(repository.store);
+  return packBytes + (log?.bytes ?? 0);
 }

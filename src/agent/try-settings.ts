@@ -13,7 +13,7 @@ import { coverage, readTargets, streamMatcher } from "../repository/reports/targ
 import type { Repository } from "../repository/repository.ts";
 import { expiryAdvice } from "../repository/store/bucket-rules.ts";
 import { nearMisses } from "../source/select-streams.ts";
-import { type Context, throwIfCancelled } from "../system/context.ts";
+import { type Context, clockOf, throwIfCancelled } from "../system/context.ts";
 import { suspectedList } from "../text/comma-list.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import { countText } from "../text/text.ts";
@@ -101,8 +101,10 @@ export async function trySettings(
   if (site && !site.allAccounts) attempts.push([system, async () => (await trySystem(context, site)) + leftOut]);
   const warning = "Set `all_accounts: true`, or exclude each of these accounts with a pattern such as 'SHOP/*'.";
   const preparing = host.preparePage(settings);
+  const page = await preparing.catch(() => undefined);
+  const expiry = page?.certificateWarning(clockOf(context).now());
   attempts.push(
-    ...receiverChecks(context, settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? ""),
+    ...receiverChecks(context, settings, page?.address(listen.port) ?? ""),
     ["listen", () => tryPort(listen)],
     ["page", async () => (await preparing).address(listen.port)],
   );
@@ -119,6 +121,7 @@ export async function trySettings(
     ...ofPermissions,
     ...(source ? await otherAgent(ownSite, found.filter(isCovered)) : []),
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
+    ...(expiry ? [{ what: "certificate", text: expiry.text, warning: expiry.hint, error: undefined }] : []),
     ...unusedRetention(settings, named),
     ...(await formatChange(settings, ownSite)),
     ...(await tryDrills(settings, source)),

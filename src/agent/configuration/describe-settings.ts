@@ -41,7 +41,7 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
   ];
 }
 
-const isNever = (schedule: Schedule): boolean => "everyMs" in schedule && !Number.isFinite(schedule.everyMs);
+export const isNever = (schedule: Schedule): boolean => "everyMs" in schedule && !Number.isFinite(schedule.everyMs);
 
 function targetText(target: { readonly loseAtMostMs: number | null; readonly backWithinMs: number | null }): string {
   const { loseAtMostMs, backWithinMs } = target;
@@ -51,7 +51,8 @@ function targetText(target: { readonly loseAtMostMs: number | null; readonly bac
   ].join(", ");
 }
 
-function whenText(schedule: Schedule, now: Date): string {
+/** "runs every 5 minutes". The schedule must not be disabled. */
+export function whenText(schedule: Schedule, now: Date): string {
   if ("everyMs" in schedule) return `runs every ${durationWords(schedule.everyMs).replace(/^1 (?=\w+$)/, "")}`;
   const { cron, timeZone = Intl.DateTimeFormat().resolvedOptions().timeZone } = schedule;
   // Swedish dates look like those of ISO 8601.

@@ -1,6 +1,7 @@
 import type { PreparedPage } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { readAccess, refuseOpenDoor } from "./access/access-settings.ts";
+import { certificateWarning } from "./access/certificate-expiry.ts";
 import { agentServers } from "./agent-servers.ts";
 import { PageFront } from "./page-front.ts";
 import { addressOf, WebPage } from "./web-page.ts";
@@ -16,8 +17,16 @@ export async function prepareAgentPage(settings: AgentSettings, tool: string): P
   return {
     address: (port) => addressOf({ ...listen, port }, access),
     tls: access.tls,
+    certificateWarning: (nowMs) => certificateWarning(access, nowMs),
     open: (repository, view, agent) => {
-      const opened = new WebPage({ repository, view, access, ...agent, servers: agentServers(settings, view, tool) });
+      const opened = new WebPage({
+        repository,
+        view,
+        access,
+        settings,
+        ...agent,
+        servers: agentServers(settings, view, tool),
+      });
       return {
         handle: (request, response) => void opened.handle(request, response),
         [Symbol.asyncDispose]: () => opened[Symbol.asyncDispose](),

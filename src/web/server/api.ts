@@ -5,6 +5,9 @@
  * GET  /api/overview                                 OverviewDocument
  * GET  /api/streams/:account/:stream                 StreamDocument
  * GET  /api/streams/:account/:stream/messages?...    MessagesDocument   (MessagesQuery)
+ * GET  /api/streams/:account/:stream/retention       RetentionDocument  (documents/retention-document.ts)
+ * GET  /api/activity?kind=<kind>&before=<next>       ActivityDocument   (activity/activity-log.ts)
+ * GET  /api/settings                                 SettingsDocument   (documents/settings-document.ts)
  * GET  /api/backups?before=<time>                    BackupsDocument
  * POST /api/backups                                  AgentDocument     asks the agent for a backup
  * GET  /api/agent                                    AgentDocument
@@ -43,10 +46,13 @@ export interface OverviewDocument extends SessionDocument {
   readonly at: string;
   /** Address of the repository. */
   readonly repository: string;
-  /**
-   * The answer to "how bad would it be?", a sentence each. The page shows the first one big, and the others smaller
-   * below.
-   */
+  /** The name of the site. */
+  readonly site?: string | undefined;
+  /** The site is no longer backed up, by the operator's decision. */
+  readonly isRetired?: boolean | undefined;
+  /** The size of the site's backups in the repository. Missing until it has been measured. */
+  readonly storedBytes?: number | undefined;
+  /** The state in a few sentences, the worst problem first. */
   readonly headline: readonly string[];
   readonly state: PageState;
   /** Why the repository cannot be read now. The rest is then what was read last. */
@@ -59,6 +65,19 @@ export interface OverviewDocument extends SessionDocument {
   /** Empty unless the agents are shards. */
   readonly shards: readonly ShardRow[];
   readonly copies: readonly CopyRow[];
+  readonly notices: readonly Notice[];
+  /** The number of streams that have no backup, and so are missing from `streams`. */
+  readonly streamsWithoutBackup: number;
+  /** Why `total` may understate the RPO and the RTO. */
+  readonly totalCaveat?: string | undefined;
+  readonly lastDrillAt: string | null;
+}
+
+/** A problem that raises no alarm. */
+export interface Notice {
+  readonly title: string;
+  readonly text?: string | undefined;
+  readonly hint: string;
 }
 
 /** A further repository that the agent copies to. */
@@ -98,6 +117,8 @@ export interface StreamRow extends StreamOverview {
   /** For people, if `account` is a key. */
   readonly accountName?: string | undefined;
   readonly state: PageState;
+  /** The message count after a restore that is newer than the last backup. */
+  readonly restoredMessages?: number | undefined;
   /** Bytes that the repository holds of it; null: not known. */
   readonly bytes: number | null;
   /** How many messages it had, at even steps up to now; for a small graph. Empty: not known yet. */
@@ -109,6 +130,10 @@ export interface StreamRow extends StreamOverview {
 export interface StreamDocument {
   readonly row: StreamRow;
   readonly kind: "stream" | "bucket" | "objects";
+  /** The stream's own retention policy in JetStream: "limits", "interest" or "workqueue". */
+  readonly retention: string;
+  /** Whether the stream's configuration and consumers permit `--tail`. */
+  readonly supportsTail: boolean;
   /** One for each backup that differs from the one before it, oldest first. */
   readonly backups: readonly BackupPoint[];
   readonly events: readonly StreamEvent[];
@@ -241,10 +266,14 @@ export interface RestoreRequest {
   readonly merge?: boolean | undefined;
   /** A merge publishes the lost messages at the end, or swaps the stream. Default: the plan chooses. */
   readonly append?: boolean | undefined;
+  /** `--keep-order`. Only with `merge`. */
+  readonly keepOrder?: boolean | undefined;
+  /** `--tail`. */
+  readonly tail?: boolean | undefined;
 }
 
 /** Asks for the plan to undo a stream's last loss. */
-export interface UndoRequest extends Pick<RestoreRequest, "account" | "stream" | "append"> {
+export interface UndoRequest extends Pick<RestoreRequest, "account" | "stream" | "append" | "keepOrder" | "tail"> {
   /** A bucket goes back to this moment instead; RFC 3339. */
   readonly to?: string | undefined;
   /** Only this consumer is put back: to its position at `to`, or else to the one that it has lost. */

@@ -29,7 +29,7 @@ function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocume
 
 function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
   if (body.incident !== undefined) return services.restore.planIncident(text(body, "incident"), signal);
-  const { account, stream, append, to: at = null } = body;
+  const { account, stream, append, keepOrder, tail, to: at = null } = body;
   const key = body.key === undefined ? undefined : text(body, "key");
   const consumer = body.consumer === undefined ? undefined : text(body, "consumer");
   // The engine takes patterns, in which these would stand for other names too.
@@ -39,7 +39,7 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
     });
   }
   return services.restore.plan(
-    { ...restoreRequest({ account, stream, at, append, merge: true }), isUndo: true, key, consumer },
+    { ...restoreRequest({ account, stream, at, append, keepOrder, tail, merge: true }), isUndo: true, key, consumer },
     signal,
   );
 }
@@ -100,6 +100,8 @@ function restoreRequest(body: Ask["body"]): RestoreRequest {
   if (merge === true && (replace === true || as !== null)) {
     throw new RelightError("USAGE", '"merge" cannot be combined with "replace" or "as"');
   }
+  const keepOrder = body.keepOrder === true;
+  if (keepOrder && merge !== true) throw new RelightError("USAGE", '"keepOrder" requires "merge"');
   if (as !== null && !(typeof as === "string" && isStreamName(as))) {
     throw new RelightError("USAGE", `invalid stream name "${as}"`, {
       hint: "Stream names cannot contain whitespace, dots, slashes, * or >.",
@@ -108,7 +110,7 @@ function restoreRequest(body: Ask["body"]): RestoreRequest {
   // nats-server 2.9 does not tell the name of an account, so it may be empty.
   const account = body.account === "" ? "" : text(body, "account");
   const append = merge === true && typeof body.append === "boolean" ? body.append : undefined;
-  const ways = { replace: replace === true, merge: merge === true, append };
+  const ways = { replace: replace === true, merge: merge === true, append, keepOrder, tail: body.tail === true };
   return { account, stream: text(body, "stream"), others, at, as, ...ways };
 }
 

@@ -1,8 +1,10 @@
 import type { RepositoryView } from "../../agent/repository-view.ts";
+import { measureStoredBytes } from "../../agent/size-meter.ts";
 import type { RelightError } from "../../errors.ts";
 import { failureOf } from "../../maintenance/overview/alarm.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { ActivityLog } from "./activity/activity-log.ts";
 import type { OverviewDocument, SessionDocument } from "./api.ts";
 import { PastBackups } from "./documents/backups-document.ts";
 import { PastDrills } from "./documents/drills-document.ts";
@@ -15,6 +17,8 @@ const freshMs = 3_000;
 /** While somebody looks at the page, the repository is read this often. */
 const lookEveryMs = 10_000;
 const timeoutMs = 20_000;
+/** Measuring the size lists every pack, so a large repository is measured less often. */
+const sizeInterval = { minMs: 60_000, timesListing: 200 };
 
 /** What the page shows of a repository. It is read again when somebody asks. */
 export class PageView {
@@ -23,12 +27,19 @@ export class PageView {
   readonly backups: PastBackups;
   readonly drills: PastDrills;
   readonly alarms: PastAlarms;
+  readonly activity: ActivityLog;
+  /** Undefined until it has been measured. */
+  storedBytes: number | undefined;
+  #measureAt = Number.NEGATIVE_INFINITY;
+  /** The `#state` that browsers were last notified of. */
+  #notifiedState = "";
   readonly #view: RepositoryView;
   readonly #signal: AbortSignal;
   #readAt = Number.NEGATIVE_INFINITY;
   #reading: Promise<void> | undefined;
   #trouble: RelightError | undefined;
   #growing: Promise<void> | undefined;
+  #measuring: Promise<void> | undefined;
   /** Called when something is known that was not known before. */
   onChange = (): void => {};
 
@@ -37,6 +48,7 @@ export class PageView {
     this.#view = view;
     this.#signal = signal;
     this.histories = new StreamHistories(repository, { clock: view.clock });
+    this.activity = new ActivityLog(repository);
     this.alarms = new PastAlarms(repository);
     this.backups = new PastBackups(repository);
     this.drills = new PastDrills(repository);
@@ -44,6 +56,20 @@ export class PageView {
 
   get facts(): RepositoryView["facts"] {
     return this.#view.facts;
+  }
+
+  get now(): Date {
+    return this.#view.now;
+  }
+
+  get failures(): RepositoryView["failures"] {
+    return this.#view.failures;
+  }
+
+  /** Refreshes if that is due, or if the agent, which shares the facts, has changed them. Throws like `refresh`. */
+  async poll(): Promise<void> {
+    if (this.#state !== this.#notifiedState) this.outdate();
+    if (this.#view.clock.monotonic() - this.#readAt >= this.lookEveryMs) await this.refresh();
   }
 
   /** A strict `lose at most` makes it shorter. */
@@ -85,11 +111,10 @@ export class PageView {
 
   /** Waits until all that was begun has ended. */
   async end(): Promise<void> {
-    await Promise.all([this.#reading, this.#growing]);
+    await Promise.all([this.#reading, this.#growing, this.#measuring]);
   }
 
   async #read(): Promise<void> {
-    const before = this.#state;
     // The first read may take long. After that, old facts with a warning are better than a page that hangs.
     if (this.#view.isRead) await this.#view.tryRefresh(timeoutMs);
     else await this.#view.refresh({ atOnce: true }).catch(() => {});
@@ -97,10 +122,15 @@ export class PageView {
     this.#readAt = this.#view.clock.monotonic();
     // When a follower dies, only the time tells that the loss grows.
     const isFollowed = this.facts.followed !== undefined || this.lookEveryMs < lookEveryMs;
-    if (isFollowed || this.#state !== before) this.onChange();
+    const state = this.#state;
+    if (isFollowed || state !== this.#notifiedState) this.onChange();
+    this.#notifiedState = state;
     // How streams have grown takes longer to read, and the page can wait for it.
     this.#growing ??= this.#grow().finally(() => {
       this.#growing = undefined;
+    });
+    this.#measuring ??= this.#measureSize().finally(() => {
+      this.#measuring = undefined;
     });
   }
 
@@ -114,6 +144,17 @@ export class PageView {
     // What fails here is tried again with the next refresh, which tells it.
     const isNew = await this.histories.update(this.#signal).catch(() => false);
     if (isNew) this.onChange();
+  }
+
+  async #measureSize(): Promise<void> {
+    const { clock } = this.#view;
+    const startedAt = clock.monotonic();
+    if (startedAt < this.#measureAt || this.#trouble || this.facts.streams.length === 0) return;
+    const previousBytes = this.storedBytes;
+    this.storedBytes = await measureStoredBytes(this.repository).catch(() => undefined);
+    const listingMs = clock.monotonic() - startedAt;
+    this.#measureAt = startedAt + Math.max(sizeInterval.minMs, sizeInterval.timesListing * listingMs);
+    if (this.storedBytes !== previousBytes) this.onChange();
   }
 
   /** Differs when the page would show something else, apart from the time. */

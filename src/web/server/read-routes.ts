@@ -1,11 +1,17 @@
 import type { PageAgent } from "../../agent/agent-host.ts";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { RelightError } from "../../errors.ts";
+import { readRecordedPolicy } from "../../maintenance/retention/recorded-policy.ts";
 import { followedBelowMs, strictestLossMs } from "../../repository/reports/targets.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { formerPositionsInBackup } from "../../restore/choose/former-positions.ts";
 import { requireMoment } from "../../time/moment.ts";
+import type { AccessSettings } from "./access/access-settings.ts";
+import { certificateWarning } from "./access/certificate-expiry.ts";
+import type { ActivityDocument } from "./activity/activity-log.ts";
+import { activityKinds } from "./activity/outcomes.ts";
 import type {
   AgentDocument,
   BackupsDocument,
@@ -19,6 +25,12 @@ import type {
 } from "./api.ts";
 import { drillDocument, drillRow } from "./documents/drills-document.ts";
 import { messagesDocument } from "./documents/messages-document.ts";
+import { type RetentionDocument, retentionDocument } from "./documents/retention-document.ts";
+import {
+  agentSettingsDocument,
+  recordedSettingsDocument,
+  type SettingsDocument,
+} from "./documents/settings-document.ts";
 import { streamDocument } from "./documents/stream-document.ts";
 import { valueDownload, valuesDocument, type WantedValues } from "./documents/values-document.ts";
 import type { Download } from "./http/respond.ts";
@@ -31,6 +43,8 @@ export interface Ask {
   readonly services: Services;
   /** Undefined: no agent serves the page. */
   readonly work: PageAgent["work"] | undefined;
+  readonly settings: AgentSettings | undefined;
+  readonly access: AccessSettings;
   readonly words: readonly string[];
   readonly query: URLSearchParams;
   readonly session: SessionDocument;
@@ -48,15 +62,43 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/streams/:account/:stream/messages", answer: messages },
   { method: "GET", path: "/api/streams/:account/:stream/values", answer: values },
   { method: "GET", path: "/api/streams/:account/:stream/download", answer: download },
+  { method: "GET", path: "/api/streams/:account/:stream/retention", answer: retention },
+  { method: "GET", path: "/api/activity", answer: activity },
+  { method: "GET", path: "/api/settings", answer: effectiveSettings },
   { method: "GET", path: "/api/backups", answer: backups },
   { method: "GET", path: "/api/agent", answer: agentDocument },
   { method: "GET", path: "/api/drills", answer: drills },
   { method: "GET", path: "/api/drills/:id", answer: drill },
 ];
 
-async function overview({ session, view }: Ask): Promise<OverviewDocument> {
+async function overview({ session, view, access }: Ask): Promise<OverviewDocument> {
   await view.refresh();
-  return { ...session, ...view.overview() };
+  const document = { ...session, ...view.overview(), site: view.repository.site?.name, storedBytes: view.storedBytes };
+  const warning = certificateWarning(access, view.now.getTime());
+  if (!warning) return document;
+  return { ...document, notices: [...document.notices, { title: "The TLS certificate needs renewal.", ...warning }] };
+}
+
+async function retention({ words: [account = "", name = ""], view }: Ask): Promise<RetentionDocument> {
+  await view.repository.checkPlace();
+  return await retentionDocument(view.repository, { account, stream: name }, view.now);
+}
+
+async function activity({ query, view }: Ask): Promise<ActivityDocument> {
+  const kind = activityKinds.find((candidate) => candidate === query.get("kind"));
+  if (query.has("kind") && !kind) {
+    throw new RelightError("USAGE", `invalid value "${query.get("kind")}" for "kind"`, {
+      hint: `Use one of: ${activityKinds.join(", ")}.`,
+    });
+  }
+  await view.repository.checkPlace();
+  return await view.activity.list({ kind, before: query.get("before") ?? undefined }, view.failures);
+}
+
+async function effectiveSettings({ settings, view }: Ask): Promise<SettingsDocument> {
+  if (settings) return agentSettingsDocument(settings, view.now);
+  await view.refresh();
+  return recordedSettingsDocument(view.facts.newest.targets?.content, await readRecordedPolicy(view.repository));
 }
 
 async function stream({ words: [account = "", name = ""], view }: Ask): Promise<StreamDocument> {

@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import type { PageAgent } from "../../agent/agent-host.ts";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
@@ -16,7 +17,7 @@ import { Download } from "./http/respond.ts";
 import { findRoute } from "./http/routes.ts";
 import { type DocumentRequest, PageFront } from "./page-front.ts";
 import { PageView } from "./page-view.ts";
-import { readRoutes } from "./read-routes.ts";
+import { type Ask, readRoutes } from "./read-routes.ts";
 import { Services } from "./services.ts";
 
 export interface PageOptions {
@@ -30,19 +31,23 @@ export interface PageOptions {
   readonly log?: PageLog;
   /** Set if an agent serves the page. */
   readonly work?: PageAgent["work"];
+  readonly settings?: AgentSettings;
 }
+
+/** A check for changes that the agent has made costs no request to the store. */
+const pollEveryMs = 1_000;
 
 /** The page and all that it asks for. */
 export class WebPage implements AsyncDisposable {
   readonly #view: PageView;
   readonly #front: PageFront;
-  readonly #work: PageOptions["work"];
+  readonly #host: Pick<Ask, "work" | "settings" | "access">;
   readonly #services: Services;
   readonly #end = new AbortController();
   readonly #looking: Promise<void>;
 
-  constructor({ repository, view, access = localAccess, servers, log = () => {}, work }: PageOptions) {
-    this.#work = work;
+  constructor({ repository, view, access = localAccess, servers, log = () => {}, work, settings }: PageOptions) {
+    this.#host = { work, settings, access };
     this.#front = new PageFront(access, log, (request) => this.#document(request), { clock: view.clock });
     const { signal } = this.#end;
     const onChange = (job: JobDocument): void => {
@@ -73,7 +78,7 @@ export class WebPage implements AsyncDisposable {
         body: await body(),
         view: this.#view,
         services: this.#services,
-        work: this.#work,
+        ...this.#host,
         signal: AbortSignal.any([signal, this.#end.signal]),
       })
       .catch((thrown: unknown) => {
@@ -87,8 +92,8 @@ export class WebPage implements AsyncDisposable {
   async #look(clock: Clock): Promise<void> {
     const { signal } = this.#end;
     while (!signal.aborted) {
-      await clock.sleep(this.#view.lookEveryMs, signal);
-      if (this.#front.events.isHeard && !signal.aborted) await this.#view.refresh().catch(() => {});
+      await clock.sleep(pollEveryMs, signal);
+      if (this.#front.events.isHeard && !signal.aborted) await this.#view.poll().catch(() => {});
     }
   }
 

@@ -2,18 +2,20 @@ import { useEffect, useRef } from "preact/hooks";
 import { visibleText } from "../../text/visible-text.ts";
 import type { OverviewDocument } from "../server/api.ts";
 import { problemsOf, unreadableTitle } from "../server/documents/problems.ts";
+import { ActivityPage } from "./activity/activity-page.tsx";
 import { BackupList } from "./backups/backup-list.tsx";
 import { IncidentPage } from "./backups/incident-page.tsx";
 import { RestorePage } from "./backups/restore-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { DrillList } from "./drills/drill-list.tsx";
 import { DrillReport } from "./drills/drill-report.tsx";
-import { listen } from "./live.ts";
+import { backgroundTicks, changes, listen } from "./live.ts";
 import { Overview } from "./overview/overview.tsx";
-import { PageHeader } from "./page-header.tsx";
-import { Pending } from "./parts/mark.tsx";
+import { PageHeader, type SiteStatus } from "./page-header.tsx";
+import { Pending, stateNames } from "./parts/mark.tsx";
 import { Problems } from "./parts/problems.tsx";
 import { place, scrollBack } from "./place.ts";
+import { SettingsPage } from "./settings/settings-page.tsx";
 import { SignIn } from "./sign-in.tsx";
 import { StreamPage } from "./stream/stream-page.tsx";
 import { mustSignIn, useDocument } from "./use-document.ts";
@@ -22,14 +24,19 @@ export function App() {
   const { path } = place.value;
   const [view, first = "", second = ""] = path;
   // Other views need it for alarms, and for what this person may do.
-  const { document: overview, trouble } = useDocument<OverviewDocument>("overview");
+  const { document: overview, trouble } = useDocument<OverviewDocument>(
+    "overview",
+    changes.value + backgroundTicks.value,
+  );
   useEffect(listen, []);
   usePlace(path, overview !== undefined);
+  const siteStatus = mustSignIn.value ? undefined : describeStatus(overview, trouble !== undefined);
+  useTabTitle(path, overview?.site, siteStatus);
   if (mustSignIn.value) return <SignIn />;
   const allow = overview?.allow ?? [];
   return (
     <>
-      <PageHeader view={view} overview={overview} />
+      <PageHeader view={view} overview={overview} siteStatus={siteStatus} />
       <main id="main" tabIndex={-1} aria-labelledby="title">
         {/* An old overview would go on saying "safe" after the agent has died. */}
         {view === undefined &&
@@ -44,12 +51,15 @@ export function App() {
         )}
         {view === "streams" && (
           <StreamPage
+            key={`${first}/${second}`}
             account={first}
             stream={second}
             alarms={overview?.alarms ?? []}
             mayRestore={allow.includes("restore")}
           />
         )}
+        {view === "activity" && <ActivityPage />}
+        {view === "settings" && <SettingsPage />}
         {view === "backups" && <BackupList />}
         {view === "restore" &&
           (overview && !trouble ? (
@@ -70,16 +80,28 @@ export function App() {
   );
 }
 
-/** A new view has its own title, and begins where a new page would. */
+function describeStatus(overview: OverviewDocument | undefined, isStale: boolean): SiteStatus | undefined {
+  if (isStale) return { state: "wrong", label: "Unknown" };
+  if (!overview) return undefined;
+  const state = overview.state === "safe" && overview.notices.length > 0 ? "late" : overview.state;
+  return { state, label: stateNames[state] };
+}
+
+/** The state comes first, because a narrow tab shows only the start of its title. */
+function useTabTitle(path: readonly string[], site: string | undefined, siteStatus: SiteStatus | undefined): void {
+  const [view, , stream] = path;
+  const viewName = stream ?? (view && capitalized(view));
+  const title = [siteStatus?.label, site, viewName, "Relight"].filter(Boolean).join(" · ");
+  useEffect(() => {
+    document.title = visibleText(title);
+  }, [title]);
+}
+
+/** A new view begins where a new page would. */
 function usePlace(path: readonly string[], isLoaded: boolean): void {
   const isFirst = useRef(true);
   const key = path.join("/");
   useEffect(() => {
-    const name = path.at(-1) ?? "";
-    document.title =
-      name === ""
-        ? "Relight"
-        : `${visibleText(name).replace(/^(?:backups|restore|incident|cluster|drills)$/, capitalized)} · Relight`;
     if (!isFirst.current) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
   }, [key]);

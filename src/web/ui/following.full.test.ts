@@ -39,7 +39,7 @@ describe("the page of followed streams", () => {
     await page.goto(`${home}#/streams/%24G/KV_B?at=${moment}`);
     await page.getByText("overwritten", { exact: true }).first().waitFor();
     await page.goto(`${home}#/streams/%24G/SLOW`);
-    await page.getByText("limit 15 min").waitFor();
+    await page.getByText("target 15 min").waitFor();
     assert.equal(await page.getByText("Continuous backup since").count(), 0);
 
     await page.goto(home);

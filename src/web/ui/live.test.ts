@@ -4,6 +4,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { safe } from "../../../test/support/page/scenes.ts";
 import { StandInServer } from "../../../test/support/page/stand-in-server.ts";
+import { openModeStep } from "../../../test/support/page/views.ts";
 import type { ClusterDocument, RestoreRequest, StreamDocument } from "../server/api.ts";
 
 it("an open page stays true while things change behind it", async (t) => {
@@ -18,6 +19,7 @@ it("an open page stays true while things change behind it", async (t) => {
 
   await t.test("a new backup does not discard the plan that a person is confirming", async () => {
     await page.goto(`${server.address}#/streams/APP/ORDERS`);
+    await openModeStep(page);
     await page.getByRole("button", { name: "Show the plan" }).click();
     await page.getByLabel("to confirm").fill("ORD");
     const [order = assert.fail("no plan was requested")] = server.orders;
@@ -43,10 +45,11 @@ it("an open page stays true while things change behind it", async (t) => {
   });
 
   await t.test("nothing is called safe once the agent stops answering", async () => {
-    await page.getByRole("link", { name: "Streams" }).click();
+    await page.getByRole("link", { name: "Overview" }).click();
     await page.getByRole("heading", { name: /^OK: 38 streams/ }).waitFor();
     await page.route("**/api/overview", (route) => route.abort());
     await announceChange();
     await page.getByRole("heading", { name: /^Critical: Relight is not responding/ }).waitFor();
+    await eventually(async () => assert.equal(await page.title(), "Unknown · prod-eu · Relight"));
   });
 });

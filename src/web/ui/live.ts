@@ -3,6 +3,8 @@ import type { JobDocument } from "../server/api.ts";
 
 /** Grows whenever documents may have changed. */
 export const changes = signal(0);
+/** Grows while the tab is hidden, so that the state in its title stays current. */
+export const backgroundTicks = signal(0);
 /** Whether the server tells what changes. */
 export const isConnected = signal(true);
 /** What the server told of jobs, by their ids. */
@@ -50,6 +52,7 @@ export function listen(): void {
     if (!document.hidden) changes.value++;
   });
   setInterval(() => {
-    if (!document.hidden) changes.value++;
+    if (document.hidden) backgroundTicks.value++;
+    else changes.value++;
   }, refreshMs);
 }

@@ -1,23 +1,40 @@
-import type { OverviewDocument } from "../server/api.ts";
+import type { OverviewDocument, PageState } from "../server/api.ts";
 import { isConnected } from "./live.ts";
+import { Badge } from "./parts/mark.tsx";
 import { linkTo } from "./place.ts";
 import { ask } from "./server.ts";
 import { zoneName } from "./texts.ts";
 
 const views = [
-  { view: undefined, name: "Streams", path: [] },
+  { view: undefined, name: "Overview", path: [] },
+  { view: "activity", name: "Activity", path: ["activity"] },
   { view: "backups", name: "Backups", path: ["backups"] },
   { view: "cluster", name: "Cluster", path: ["cluster"] },
   { view: "drills", name: "Drills", path: ["drills"] },
+  { view: "settings", name: "Settings", path: ["settings"] },
 ] as const;
 
+/** The tab that contains each view without a tab of its own. */
+const parentViews = new Map([
+  ["streams", undefined],
+  ["incident", undefined],
+  ["restore", "backups"],
+]);
+
+export interface SiteStatus {
+  readonly state: PageState;
+  readonly label: string;
+}
+
 interface Props {
+  /** Undefined while the first overview loads. */
+  readonly siteStatus: SiteStatus | undefined;
   readonly view: string | undefined;
   readonly overview: OverviewDocument | undefined;
 }
 
-export function PageHeader({ view, overview }: Props) {
-  const shown = view === "streams" ? undefined : view === "restore" ? "backups" : view;
+export function PageHeader({ view, overview, siteStatus }: Props) {
+  const shown = view && parentViews.has(view) ? parentViews.get(view) : view;
   return (
     <header class="top">
       <button type="button" class="skip" onClick={() => document.getElementById("main")?.focus()}>
@@ -26,6 +43,10 @@ export function PageHeader({ view, overview }: Props) {
       <a class="name" href="#/">
         Relight
       </a>
+      <p class="site">
+        {overview?.site && <strong title="Site">{overview.site}</strong>}
+        {siteStatus && <Badge {...siteStatus} />}
+      </p>
       <nav aria-label="Views">
         {views.map(({ view: own, name, path }) => (
           <a key={name} href={linkTo(path)} aria-current={own === shown ? "page" : undefined}>
@@ -33,7 +54,10 @@ export function PageHeader({ view, overview }: Props) {
           </a>
         ))}
       </nav>
-      <p class="soft zone">Times in {zoneName()}</p>
+      <p class="soft zone">
+        <span class="wide">Times in </span>
+        {zoneName()}
+      </p>
       <p role="status">{!isConnected.value && "Disconnected: this page may be out of date"}</p>
       {overview?.user && (
         <button type="button" onClick={signOut}>

@@ -10,6 +10,7 @@ import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { overviewDocument, streamRow } from "../../../test/support/page/page-documents.ts";
 import { empty, locked, many, shop, unreadable } from "../../../test/support/page/scenes.ts";
 import { type Answers, StandInServer } from "../../../test/support/page/stand-in-server.ts";
+import { openModeStep } from "../../../test/support/page/views.ts";
 import { PageClient } from "../../../test/support/page-client.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { startRelight } from "../../../test/support/relight-process.ts";
@@ -72,13 +73,18 @@ describe("the page in a browser", () => {
   it("begins with what is wrong and what to do, and shows the worst streams first", async () => {
     await open();
     await role("heading", "Critical: Data loss in ORDERS.").waitFor();
-    await role("heading", "2 more problems").waitFor();
+    await role("heading", "3 open problems").waitFor();
     assert.match(
-      (await page.locator(".findings li").first().textContent()) ?? "",
+      (await page.locator(".problems tbody").nth(1).textContent()) ?? "",
       /PAYMENTS has not been backed up[\s\S]*Open Cluster/,
     );
     assert.deepEqual((await streams()).slice(0, 4), ["APP/ORDERS", "APP/PAYMENTS", "APP/TELEMETRY", "APP/INVOICES"]);
-    assert.match((await role("row", /APP\/PAYMENTS/).textContent()) ?? "", /74 min limit 15 min/);
+    assert.match(
+      (await role("row", /APP\/PAYMENTS/)
+        .last()
+        .textContent()) ?? "",
+      /74 min target 15 min/,
+    );
   });
 
   it("filters and sorts, and the address has the choice", async () => {
@@ -107,21 +113,28 @@ describe("the page in a browser", () => {
     await page.keyboard.press("Enter");
     await role("heading", "Critical: ORDERS").waitFor();
     // The title changes a moment after the view.
-    await eventually(async () => assert.equal(await page.title(), "ORDERS · Relight"));
+    await eventually(async () => assert.equal(await page.title(), "Critical · prod-eu · ORDERS · Relight"));
 
-    await tabTo("View previous state");
+    await tabTo("Restore …");
+    await page.keyboard.press("Enter");
+    await page.locator("h2:focus").waitFor();
+    await tabTo("Use the last backup before that");
     await page.keyboard.press("Enter");
     const at = await moment();
     const { backups, events } = shop["GET streams/APP/ORDERS"] as StreamDocument;
     const purge = events.find(({ kind }) => kind === "purge")?.at ?? "";
     assert.equal(at, backups.findLast((backup) => backup.at < purge)?.at);
 
+    await tabTo("Next");
+    await page.keyboard.press("Enter");
+    await page.locator("h2:focus").waitFor();
     await tabTo("Show the plan");
     await page.keyboard.press("Enter");
     await page.getByText("and restore 48,211 messages").waitFor();
     const request = { account: "APP", stream: "ORDERS", at, as: "ORDERS_RESTORED", replace: false };
     assert.deepEqual(server.orders, [{ to: "POST restore/plan", body: request }]);
     assert.ok(await role("button", "Restore").isDisabled(), "nothing was typed yet");
+    await page.locator("h3:focus").waitFor();
     await page.keyboard.press("Tab");
     await page.keyboard.type("ORDERS_RESTORED");
     await page.keyboard.press("Enter");
@@ -165,11 +178,12 @@ describe("the page in a browser", () => {
 
   it("undoes a loss from the overview, and offers a merge", async () => {
     await open();
-    await role("button", "Undo data loss in ORDERS").click();
+    await role("button", "Undo data loss in APP/ORDERS").click();
     await page.getByText("48,211 messages will be restored").waitFor();
     await page.getByLabel("Type ORDERS to confirm").fill("ORDERS");
     await role("button", /^Undo$/).click();
     await page.locator(".job").waitFor();
+    await openModeStep(page);
     await page.getByLabel("Merge into the existing stream").check();
     await role("button", "Show the plan").click();
     await page.getByText("and restore 48,211 messages").waitFor();
@@ -320,7 +334,7 @@ describe("the page in a browser", () => {
       await role("heading", /^OK: 3 streams are protected/).waitFor();
       await role("link", "KV_users").click();
       await page.getByText("alice", { exact: true }).waitFor();
-      await role("link", "Streams").click();
+      await role("link", "Overview").click();
       await role("link", "ORDERS").click();
       await page.getByText("order 30").first().click();
       await page.getByText("Message 30 on orders.us").waitFor();
@@ -337,6 +351,7 @@ describe("the page in a browser", () => {
     await page.getByLabel("Name").fill("alice");
     await page.getByLabel("Password").fill("correct horse");
     await page.keyboard.press("Enter");
+    await openModeStep(page);
     await role("button", "Show the plan").click();
     await page.getByLabel("Type ORDERS_RESTORED to confirm").fill("ORDERS_RESTORED");
     await role("button", "Restore").click();

@@ -12,7 +12,7 @@ export function SignIn() {
     location.reload();
   };
   return (
-    <main class="sign-in">
+    <main class="card sign-in">
       <h1>Relight</h1>
       <form
         onSubmit={(event) => {

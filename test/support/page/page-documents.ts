@@ -83,6 +83,11 @@ export function overviewDocument(streams: readonly StreamRow[], own: Partial<Ove
     repository: "s3://backups/nats",
     state: "safe",
     alarms: [],
+    site: "prod-eu",
+    storedBytes: 48_300_000_000,
+    notices: [],
+    streamsWithoutBackup: 0,
+    lastDrillAt: ago(day),
     shards: [],
     copies: [
       {
@@ -175,6 +180,8 @@ export function streamDocument(row: StreamRow): StreamDocument {
     consumers: [{ name: "billing", filters: ["orders.>"], ackFloor: 48_000, unacknowledged: 11, undelivered: 200 }],
     lostConsumers: [],
     kind: "stream",
+    retention: "limits",
+    supportsTail: true,
     backups,
     events: [
       { at: ago(5.2 * day), kind: "drill", text: "all restored data matches the backup" },
@@ -213,6 +220,7 @@ export const messagesDocument = (): MessagesDocument => ({
 });
 
 export const restorePlan: RestorePlanDocument = {
+  target: ["Target: account APP"],
   steps: [
     "Create ORDERS_RESTORED in account APP, with 3 replicas, and restore 48,211 messages",
     "Verify the restored stream against the backup",

@@ -1,3 +1,4 @@
+import { activity, backups, retention, settings, threeProblems } from "./console-documents.ts";
 import * as made from "./page-documents.ts";
 import { type Answers, Refusal } from "./stand-in-server.ts";
 
@@ -9,6 +10,11 @@ export const shop: Answers = {
   "GET overview": troubled,
   "GET streams/APP/ORDERS": made.streamDocument(orders),
   "GET streams/APP/ORDERS/messages": made.messagesDocument(),
+  "GET streams/APP/ORDERS/retention": retention,
+  "GET activity": activity,
+  "GET backups": backups,
+  "GET settings": settings,
+  "GET session": { user: "alice", allow: ["restore"] },
   "POST restore/plan": made.restorePlan,
   "POST undo/plan": made.undoPlan,
   "POST restore": made.restoreJob,
@@ -23,6 +29,16 @@ export const shop: Answers = {
   ...Object.fromEntries(made.drills.map((drill) => [`GET drills/${drill.id}`, drill])),
 };
 
+export const badDay: Answers = {
+  ...shop,
+  "GET overview": threeProblems(),
+  "GET agent": {
+    isAgent: true,
+    mayBackUp: true,
+    backups: { isRunning: false, isPaused: false, nextAt: made.ago(-3_600_000), last: null, failure: null },
+  },
+};
+
 export const safe: Answers = { ...shop, "GET overview": made.overviewDocument(made.streamRows(38)) };
 
 export const many: Answers = { ...shop, "GET overview": made.overviewDocument(made.streamRows(10_000)) };
@@ -33,6 +49,9 @@ export const empty: Answers = {
     state: "late",
     total: null,
     verifiedAt: null,
+    lastDrillAt: null,
+    storedBytes: undefined,
+    copies: [],
   }),
   "GET drills": { drills: [] },
 };

@@ -121,6 +121,20 @@ describe("access to the page", () => {
     assert.match(signOfProxy({ headers: {}, httpVersion: "1.0" }) ?? "", /nginx/);
   });
 
+  it("works under the path of its public URL, whether or not the proxy strips that", async () => {
+    await withPage({ behindProxy: "https://example.com/ops/relight" }, async (ask) => {
+      assert.equal((await ask("GET", "/ops/relight")).headers.location, "/ops/relight/");
+      for (const base of ["/", "/ops/relight/"]) {
+        assert.equal((await ask("GET", `${base}api/settings`)).status, 401);
+        const { headers } = await ask("POST", `${base}api/session`, {}, { user: "alice", password: "correct horse" });
+        const [cookie = "", ...attributes] = headers["set-cookie"]?.[0]?.split("; ") ?? [];
+        assert.deepEqual(attributes, ["HttpOnly", "SameSite=Strict", "Secure"]);
+        assert.equal((await ask("GET", `${base}api/settings`, { cookie })).status, 200);
+      }
+    });
+    await assert.rejects(readAccess({ behindProxy: "https://example.com/api" }), { code: "USAGE" });
+  });
+
   it("from other hosts needs users, and TLS", async () => {
     const refuses = (host: string, files: AccessFiles, message: RegExp): Promise<void> =>
       assert.rejects(

@@ -2,8 +2,10 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
+import { dayMs } from "../../../time/duration.ts";
 import type { SessionDocument } from "../api.ts";
 import { type AccessSettings, isLoopback } from "./access-settings.ts";
+import { certificateWarning } from "./certificate-expiry.ts";
 import { signOfProxy } from "./forwarded.ts";
 import { Sessions } from "./sessions.ts";
 import type { PageLog } from "./watched-files.ts";
@@ -16,6 +18,7 @@ export class Door implements Disposable {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;
   readonly #stopChecks: (() => void) | undefined;
+  #expiryLoggedAt = Number.NEGATIVE_INFINITY;
 
   /** `log` gets each failed sign-in, and each change of the files. */
   constructor(settings: AccessSettings, log: PageLog, context: Context = {}) {
@@ -23,10 +26,19 @@ export class Door implements Disposable {
     this.#sessions = new Sessions(settings, log, context);
     const { users, tls } = settings;
     if (!users && !tls) return;
-    this.#stopChecks = clockOf(context).every(checkEveryMs, () => {
+    const clock = clockOf(context);
+    this.#stopChecks = clock.every(checkEveryMs, () => {
       void users?.check(log).then(() => this.#sessions.forgetEnded());
       void tls?.check(log);
+      this.#logCertificateExpiry(log, clock.now());
     });
+  }
+
+  #logCertificateExpiry(log: PageLog, nowMs: number): void {
+    const warning = certificateWarning(this.settings, nowMs);
+    if (!warning || nowMs - this.#expiryLoggedAt < dayMs) return;
+    this.#expiryLoggedAt = nowMs;
+    log(`${warning.text}. ${warning.hint}`);
   }
 
   /** Before anything else. Throws NOT_ALLOWED. */

@@ -259,6 +259,8 @@ export class RestoreService implements AsyncDisposable {
         ifExists: ifExistsOf(request) ?? "fail",
         as: request.as ?? undefined,
         append: request.append,
+        keepOrder: request.keepOrder || undefined,
+        start: request.tail ? { tail: true } : undefined,
       },
     };
   }
@@ -271,9 +273,8 @@ export class RestoreService implements AsyncDisposable {
   }
 
   #commandOf(request: Request, repositoryOptions: readonly string[]): string {
-    const { account, stream, at, as, isUndo, key, consumer, append, incident } = request;
-    const way = append === undefined ? [] : [append ? Flag.append : Flag.noAppend];
-    const typed = [...way, ...repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    const { account, stream, at, as, isUndo, key, consumer, incident } = request;
+    const typed = [...optionFlags(request), ...repositoryOptions, ...this.#servers.connectionOptions({ account })];
     if (isUndo)
       return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} --consumer ${consumer} ${{ typed }}`;
     if (incident)
@@ -281,6 +282,14 @@ export class RestoreService implements AsyncDisposable {
     const ifExists = ifExistsOf(request);
     return shellCommand`relight restore latest ${keysOf(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
+}
+
+function optionFlags({ append, keepOrder, tail }: Request): readonly string[] {
+  const flags: string[] = [];
+  if (append !== undefined) flags.push(append ? Flag.append : Flag.noAppend);
+  if (keepOrder) flags.push(Flag.keepOrder);
+  if (tail) flags.push(Flag.tail);
+  return flags;
 }
 
 const namesOf = ({ stream, others = [] }: Request): readonly string[] => [...new Set([stream, ...others])];

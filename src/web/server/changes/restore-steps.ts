@@ -3,6 +3,7 @@ import { safetyHoldEnd } from "../../../repository/retention/holds.ts";
 import { keysPlanText, keysResultText } from "../../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
 import { entryWord, type KeysPlan } from "../../../restore/plan/keys-plan.ts";
+import { tailLines } from "../../../restore/plan/plan-tail.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
 import { countText, shortNameList, timeText } from "../../../text/text.ts";
@@ -13,7 +14,7 @@ const linesOf = (text: string): readonly string[] =>
 
 /** What will happen, a line each. Pure. */
 export function planSteps(plan: RestorePlan, account: string): readonly string[] {
-  const { stream, action, config, expected, merge, keys } = plan;
+  const { stream, merge, keys } = plan;
   if (keys)
     return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys, true)).filter(
       (line) => line !== `KV bucket "${stream}":`,
@@ -25,6 +26,10 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
     );
     return head === `Stream "${stream}":` ? lines : [head.replace(/:$/, "."), ...lines];
   }
+  return [...creationSteps(plan, account), ...tailLines(plan.tail)];
+}
+
+function creationSteps({ stream, action, config, expected }: RestorePlan, account: string): readonly string[] {
   const { messages, consumers } = expected;
   const replicas = config.num_replicas ?? 1;
   const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
@@ -71,7 +76,7 @@ export function planWarnings({ warnings, changes }: RestorePlan): readonly strin
 export function jobSteps(plan: RestorePlan, account: string): readonly string[] {
   const reading = `Read and verify the backup of ${plan.stream}`;
   if (plan.keys) return [reading, "Take a safety backup of the bucket and write the old values", "Record the result"];
-  if (!plan.merge) return [reading, ...planSteps(plan, account)];
+  if (!plan.merge) return [reading, ...creationSteps(plan, account)];
   if (plan.merge.way === "reset") return ["Reset the consumer", "Record the result"];
   if (plan.merge.way === "append") return [reading, "Publish the lost messages", "Record the result"];
   return [

@@ -31,7 +31,7 @@ export class PastBackups {
     const known = new Map(expired === this.#expired ? this.#known : []);
     const unread = names.filter(({ id }) => !known.has(id));
     for await (const snapshot of readableSnapshots(this.#repository, unread, undefined, isUnreadable))
-      known.set(snapshot.id, rowOf(snapshot));
+      known.set(snapshot.id, backupRow(snapshot));
     this.#known = new Map([...known].slice(-4 * atOnce));
     this.#expired = expired;
     const held = await heldSnapshots(this.#repository);
@@ -43,7 +43,8 @@ export class PastBackups {
   }
 }
 
-function rowOf({ id, finished, streams, unexpected, addedBytes }: Snapshot): Read {
+/** Pure. */
+export function backupRow({ id, finished, streams, unexpected, addedBytes }: Snapshot): Read {
   // A stream that the run could not back up keeps its older entry.
   const failed = new Set(unexpected.filter(({ code }) => code === "failed").map(keyOf));
   const present = streams.filter(

@@ -4,7 +4,7 @@ import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import type { KnownSite } from "../../../repository/known-site.ts";
 import { countText, groupDigits, shortNameList } from "../../../text/text.ts";
 import { dayWords, spanText } from "../../../time/duration.ts";
-import type { ShardRow } from "../api.ts";
+import type { Notice, ShardRow } from "../api.ts";
 import { titleOf, unreadableTitle } from "./problems.ts";
 
 export interface HeadlineFacts {
@@ -44,7 +44,6 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     mayNotRestore = false,
     stopped = [],
     unseen = [],
-    restoring = [],
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
@@ -57,29 +56,53 @@ export function headline(facts: HeadlineFacts): readonly string[] {
         ]
       : ["The repository has no backups yet.", "To create the first backup, run: relight backup"];
   }
-  const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
-  const isCostKnown = withoutBackup.length + unseen.length === 0 && !mayNotRestore;
-  const missed = unseen
-    .filter(({ isTold }) => !isTold)
-    .map(({ name }) => name)
-    .sort();
-  const untold = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
   // "Protected" would be read as a word about the whole site, and about backups that their bucket will delete.
   const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "protected" : "backed up on schedule";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
-    ...(untold.length > 0
-      ? [
-          `${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`,
-        ]
-      : []),
-    ...(missed.length > 0 ? ["The last backup was incomplete.", `Could not reach ${shortNameList(missed)}.`] : []),
-    ...(withoutBackup.length > 0 ? [`${waiting}.`, `Unprotected: ${shortNameList(withoutBackup)}.`] : []),
+    ...coverageNotices(facts).flatMap(({ title, text }) => (text ? [title, text] : [title])),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
-    ...(total && isCostKnown ? costOf(total, now) : []),
+    ...(total && !totalCaveat(facts) ? costOf(total, now) : []),
     ...(mayNotRestore ? ["Some backed-up messages may not be restorable."] : []),
-    ...(restoring.length > 0 ? restoringWords(restoring) : []),
+    ...restoreNotices(facts).flatMap(({ title, hint }) => [title, hint]),
   ];
+}
+
+/** The problems in the headline that raise no alarm. Pure. */
+export const listNotices = (facts: HeadlineFacts): readonly Notice[] =>
+  facts.isUnreadable ? [] : [...coverageNotices(facts), ...restoreNotices(facts)];
+
+/** Why the totals may understate the RPO and the RTO. Undefined if they are reliable. Pure. */
+export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen }: HeadlineFacts): string | undefined {
+  if (isUnreadable) return "Repository unreadable";
+  if (mayNotRestore) return "A backup may not restore";
+  if (withoutBackup?.length) return "Some streams have no backup";
+  return unseen?.length ? "Last backup incomplete" : undefined;
+}
+
+function coverageNotices({ stopped = [], unseen = [], withoutBackup = [] }: HeadlineFacts): readonly Notice[] {
+  const notices: Notice[] = [];
+  const shards = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
+  if (shards.length > 0) {
+    const subject = shards.length > 1 ? `Shards ${shortNameList(shards)} are` : `Shard ${shards[0]} is`;
+    notices.push({ title: `${subject} not running.`, hint: "Start the agent of each shard, and check its logs." });
+  }
+  const unreached = unseen.filter(({ isTold }) => !isTold).map(({ name }) => name);
+  if (unreached.length > 0) {
+    notices.push({
+      title: "The last backup was incomplete.",
+      text: `Could not reach ${shortNameList(unreached.sort())}.`,
+      hint: `To see the error, run: ${shellCommand`relight snapshots`}`,
+    });
+  }
+  if (withoutBackup.length > 0) {
+    notices.push({
+      title: `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet.`,
+      text: `Unprotected: ${shortNameList(withoutBackup)}.`,
+      hint: "Wait for the next backup. If a stream is still unprotected, check that the configuration includes its account.",
+    });
+  }
+  return notices;
 }
 
 /** For a site whose backups a person's decision has ended. Pure. */
@@ -90,12 +113,15 @@ export const retiredHeadline = ({ name, ended }: KnownSite): readonly string[] =
   "No further backups are expected. Existing snapshots are kept until the site is removed.",
 ];
 
-function restoringWords(streams: readonly string[]): readonly string[] {
+function restoreNotices({ restoring: streams = [] }: HeadlineFacts): readonly Notice[] {
+  if (streams.length === 0) return [];
   const command = shellCommand`relight undo ${streams.length > 1 ? undefined : streams[0]}`;
   const advice = streams.length > 1 ? "list the recovery steps" : "resume it";
   return [
-    `A restore of ${shortNameList(streams)} has not finished yet.`,
-    `If the restore was interrupted, ${advice} with: ${command}`,
+    {
+      title: `A restore of ${shortNameList(streams)} has not finished yet.`,
+      hint: `If the restore was interrupted, ${advice} with: ${command}`,
+    },
   ];
 }
 

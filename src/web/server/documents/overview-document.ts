@@ -13,13 +13,15 @@ import { damagedLastBackups, isRepaired } from "../../../maintenance/overview/pr
 import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
+import { restoresSince } from "../../../repository/restores/restore-records.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
 import { isUnlisted } from "../../../repository/snapshots/snapshot.ts";
 import { dayMs } from "../../../time/duration.ts";
+import { newestTime } from "../../../time/newest-time.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { copyRows } from "./copy-rows.ts";
-import { headline, retiredHeadline } from "./headline.ts";
+import { type HeadlineFacts, headline, listNotices, retiredHeadline, totalCaveat } from "./headline.ts";
 import { shardRows } from "./shard-rows.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
@@ -101,6 +103,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
   const failedAt = failureTimes(facts);
+  const restoresAfter = restoresSince(facts.restores.filter(({ isElsewhere }) => !isElsewhere));
   const rows = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
     const fault = faults.get(key);
@@ -123,6 +126,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
       state,
       note: notLoaded.has(key) ? "failed to load" : note,
       ...(accountName !== stream.account && { accountName }),
+      restoredMessages: restoresAfter({ ...stream, takenAt: stream.safeUntil }).at(-1)?.after.messages,
       bytes: histories.bytesOf(key),
       trend: trendOf(histories.pointsOf(key), times),
     };
@@ -154,6 +158,21 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const retired = worst || trouble ? undefined : facts.standing?.retired;
   const failing = streams.filter(({ note }) => note === unanswered.note || note === unreachable.note).map(shown);
   const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length + failing.length === 0;
+  const headlineFacts: HeadlineFacts = {
+    now,
+    alarms,
+    total,
+    isUnreadable: trouble !== undefined,
+    safe,
+    withoutBackup,
+    deleted,
+    mayNotRestore,
+    restoring: facts.merging
+      .filter((merge) => !unfinished.has(keyOf(merge)))
+      .map(({ account, stream }) => keyOf({ account: nameOf(account), stream })),
+    stopped: [...stopped, ...missed],
+    unseen: [...unseen, ...failing.map((name) => ({ name, isTold: false }))],
+  };
   return {
     at,
     repository: address,
@@ -164,23 +183,12 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     shards,
     copies: copyRows(facts, alarms, now),
     trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
-    headline: retired
-      ? retiredHeadline(retired)
-      : headline({
-          now,
-          alarms,
-          total,
-          isUnreadable: trouble !== undefined,
-          safe,
-          withoutBackup,
-          deleted,
-          mayNotRestore,
-          restoring: facts.merging
-            .filter((one) => !unfinished.has(keyOf(one)))
-            .map(({ account, stream }) => keyOf({ account: nameOf(account), stream })),
-          stopped: [...stopped, ...missed],
-          unseen: [...unseen, ...failing.map((name) => ({ name, isTold: false }))],
-        }),
+    headline: retired ? retiredHeadline(retired) : headline(headlineFacts),
+    isRetired: retired !== undefined,
+    notices: retired ? [] : listNotices(headlineFacts),
+    streamsWithoutBackup: withoutBackup.length,
+    totalCaveat: retired ? "No longer backed up" : totalCaveat(headlineFacts),
+    lastDrillAt: newestTime([...facts.drills.values()].map(({ lastAt }) => lastAt)) || null,
     state: trouble ? "wrong" : (worst?.state ?? (isWhole || retired ? "safe" : "late")),
   };
 }

@@ -1,15 +1,15 @@
 import { type AlarmKind, isTailRestore } from "../../../maintenance/overview/alarm.ts";
 import { incidentText } from "../../../maintenance/overview/incident-text.ts";
 import { countText } from "../../../text/text.ts";
-import type { AlarmRow, ErrorDocument, PageState } from "../api.ts";
+import type { AlarmRow, ErrorDocument, Notice, PageState } from "../api.ts";
 
 /** Alarms that have one cause, and so need one thing done. */
 export interface Problem {
   /** Stays the same while it lasts. */
   readonly id: string;
   readonly state: PageState;
-  /** "repository": it cannot be read. Otherwise the kind of the worst alarm. */
-  readonly kind: AlarmKind | "repository";
+  /** "repository": it cannot be read. "notice": there is no alarm. Otherwise the kind of the worst alarm. */
+  readonly kind: AlarmKind | "repository" | "notice";
   readonly title: string;
   /** What the alarms say, without the cause. Only a few, so that the advice fits on a phone's screen. */
   readonly details: readonly string[];
@@ -19,6 +19,11 @@ export interface Problem {
   readonly hint: string;
   /** When the first alarm began. */
   readonly since: string | undefined;
+  /** What is affected: "APP/ORDERS", "3 streams" or "Account APP". Missing if it is about the whole site. */
+  readonly scope?: string | undefined;
+  /** The time of the first purge or deletion, and who requested it, if audit events were recorded. */
+  readonly requestedAt?: string | undefined;
+  readonly actors?: readonly string[] | undefined;
   /** Set if all of it is about one stream. */
   readonly about: { readonly account: string; readonly stream: string } | undefined;
   /** Set if it is about streams that were lost together. */
@@ -131,6 +136,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   const details = incident ? [incidentText(group)] : [...new Set(goneFirst.map(detailOf))];
   // A fold takes as much room as one detail.
   const shown = details.length > 2 ? 1 : 2;
+  const audits = group.flatMap(({ audit }) => audit ?? []);
   return {
     id,
     incident,
@@ -143,6 +149,36 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
     details: details.slice(0, shown),
     folded: details.slice(shown),
     since: group.map(({ since }) => since).sort()[0],
+    scope: describeScope(group),
+    requestedAt: audits.map(({ at }) => at).sort()[0],
+    actors: [...new Set(audits.flatMap(({ client }) => client.user || client.name || client.host || []))],
     about: isOne && account !== null && stream !== null ? { account, stream } : undefined,
   };
 }
+
+function describeScope(alarms: readonly AlarmRow[]): string | undefined {
+  const accounts = new Set<string>();
+  const streams = new Set<string>();
+  for (const { account, accountName = account, stream, streams: affected = [] } of alarms) {
+    if (stream !== null) streams.add(`${accountName}/${stream}`);
+    else if (accountName !== null) accounts.add(accountName);
+    for (const key of affected) streams.add(key);
+  }
+  if (accounts.size > 1) return countText(accounts.size, "account");
+  if (accounts.size === 1) return `Account ${[...accounts][0]}`;
+  return streams.size > 1 ? countText(streams.size, "stream") : [...streams][0]?.replace(/^\$G\//, "");
+}
+
+/** Pure. */
+export const noticeProblem = ({ title, text, hint }: Notice): Problem => ({
+  id: title,
+  state: "late",
+  kind: "notice",
+  title,
+  details: text ? [text] : [],
+  folded: [],
+  cause: undefined,
+  hint,
+  since: undefined,
+  about: undefined,
+});

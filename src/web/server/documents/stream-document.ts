@@ -12,6 +12,7 @@ import { type LossRecord, lossText } from "../../../repository/snapshots/loss-re
 import type { Unexpected } from "../../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer, StreamRecord } from "../../../repository/snapshots/stream-record.ts";
 import { consumerAccidents, consumerAccidentText } from "../../../restore/choose/consumer-accident.ts";
+import { wholeStart } from "../../../source/tail/decide-start.ts";
 import { inParallel } from "../../../system/in-parallel.ts";
 import { countText } from "../../../text/text.ts";
 import { spanText } from "../../../time/duration.ts";
@@ -88,6 +89,8 @@ export function streamDocument(source: StreamSource): StreamDocument {
   return {
     row,
     kind: kind === "key-value" ? "bucket" : (kind ?? "stream"),
+    retention: String(record.config.retention ?? "limits"),
+    supportsTail: wholeStart({ ...record, copy: undefined, isAlone: true }, { tail: true }) === undefined,
     backups: points,
     ...(momentsSince && { momentsSince }),
     consumers: record.consumers.map(({ name, config, ack_floor, num_ack_pending, num_pending }) => ({

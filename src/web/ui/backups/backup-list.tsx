@@ -16,41 +16,53 @@ export function BackupList() {
   const { count, backups, next } = document;
   return (
     <>
-      <div class="headline">
-        <h1 id="title">Backups</h1>
-        <p class="lead">The repository has {count === 1 ? "1 backup" : `${groupDigits(count)} backups`}.</p>
+      <div class="title-bar">
+        <div>
+          <h1 id="title">Backups</h1>
+          <p class="soft">The repository has {count === 1 ? "1 backup" : `${groupDigits(count)} backups`}.</p>
+        </div>
         <NextBackup />
       </div>
       <TroubleNote trouble={trouble ?? (failure ? { message: failure.text, hint: failure.hint } : undefined)} />
       {backups.length > 0 && (
-        <table class="backups">
-          <thead>
-            <tr>
-              <th scope="col">Backup</th>
-              <th scope="col" class="number">
-                Streams
-              </th>
-              <th scope="col" class="number optional">
-                Messages
-              </th>
-              <th scope="col" class="number optional">
-                Added
-              </th>
-              <th scope="col">
-                <span class="unseen">Restore</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {backups.map((row) => (
-              <BackupLine key={row.id} row={row} />
-            ))}
-          </tbody>
-        </table>
+        <div class="card">
+          <table class="backups">
+            <thead>
+              <tr>
+                <th scope="col">Backup</th>
+                <th scope="col" class="number">
+                  Streams
+                </th>
+                <th scope="col" class="number optional">
+                  Messages
+                </th>
+                <th scope="col" class="number optional">
+                  Added
+                </th>
+                <th scope="col">
+                  <span class="unseen">Restore</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {backups.map((row) => (
+                <BackupLine key={row.id} row={row} />
+              ))}
+            </tbody>
+          </table>
+        </div>
       )}
       <p class="actions">
-        {before !== null && <a href={linkTo(["backups"])}>Newest backups</a>}
-        {next !== null && <a href={linkTo(["backups"], { before: next })}>Older backups</a>}
+        {before !== null && (
+          <a class="button" href={linkTo(["backups"])}>
+            Newest backups
+          </a>
+        )}
+        {next !== null && (
+          <a class="button" href={linkTo(["backups"], { before: next })}>
+            Older backups
+          </a>
+        )}
       </p>
     </>
   );

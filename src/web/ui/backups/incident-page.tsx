@@ -23,13 +23,17 @@ export function IncidentPage({ mayRestore }: { readonly mayRestore: boolean }) {
       <div class="headline">
         <h1 id="title">Undo the incident</h1>
         <p>
-          <a href={linkTo([])}>Back to all streams</a>
+          <a href={linkTo([])}>Back to the overview</a>
         </p>
       </div>
       <TroubleNote trouble={trouble} />
       {job && <JobProgress id={job} />}
       {!job && !plan && !trouble && <p role="status">Planning …</p>}
-      {!job && plan && <RestorePlan plan={plan} mayRestore={mayRestore} action="Undo" isMerge />}
+      {!job && plan && (
+        <div class="card">
+          <RestorePlan plan={plan} mayRestore={mayRestore} action="Undo" />
+        </div>
+      )}
     </div>
   );
 }

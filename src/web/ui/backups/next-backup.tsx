@@ -36,7 +36,7 @@ export function NextBackup() {
   const { nextAt, last, isPaused } = backups;
   const isOnList = place.value.path[0] === "backups";
   return (
-    <div>
+    <div class="next-backup">
       <p class="actions">
         {(document.mayBackUp || isOnList) && (
           <button

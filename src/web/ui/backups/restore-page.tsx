@@ -61,6 +61,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
       </div>
       {job && <JobProgress id={job} />}
       <form
+        class="card"
         onChange={() => setPlan(undefined)}
         onSubmit={(event) => {
           event.preventDefault();
@@ -127,7 +128,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
             </label>
             <p class="soft">Missing streams are created in both modes.</p>
           </fieldset>
-          <button type="submit" disabled={chosen.length === 0}>
+          <button type="submit" class="main" disabled={chosen.length === 0}>
             {isRunning
               ? "Planning …"
               : `Show the plan${chosen.length > 0 ? ` for ${countText(chosen.length, "stream")}` : ""}`}
@@ -135,7 +136,11 @@ export function RestorePage({ streams, mayRestore }: Props) {
         </fieldset>
         <TroubleNote trouble={trouble} />
       </form>
-      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} isMerge onBegun={disarm} />}
+      {plan && (
+        <div class="card">
+          <RestorePlan plan={plan} mayRestore={mayRestore} onBegun={disarm} />
+        </div>
+      )}
     </div>
   );
 }

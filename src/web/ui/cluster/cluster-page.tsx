@@ -61,25 +61,32 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
     choose({ gone: [...gone.filter((one) => one !== name), ...(isGone ? [name] : [])].join(",") });
   return (
     <>
-      <div class="headline">
-        <h1 id="title">
-          <Mark state={isWhole ? (worst ?? "safe") : "wrong"} />
-          {isWhole && servers.length === 1
-            ? "The server is healthy."
-            : isWhole
-              ? `All ${servers.length} servers are healthy.`
-              : `${ill} of ${servers.length} servers ${ill === 1 ? "is" : "are"} unhealthy.`}
-          {isWhole && worst && " Some findings need your attention."}
-        </h1>
+      <div class="title-bar">
+        <div>
+          <h1 id="title">
+            <Mark state={isWhole ? (worst ?? "safe") : "wrong"} />
+            {isWhole && servers.length === 1
+              ? "The server is healthy."
+              : isWhole
+                ? `All ${servers.length} servers are healthy.`
+                : `${ill} of ${servers.length} servers ${ill === 1 ? "is" : "are"} unhealthy.`}
+            {isWhole && worst && " Some findings need your attention."}
+          </h1>
+          <p role="status" class="soft">
+            {isLoading && (last ? `Refreshing. ${duration}` : "")}
+          </p>
+        </div>
         {again}
-        <p role="status" class="soft">
-          {isLoading && (last ? `Refreshing. ${duration}` : "")}
-        </p>
       </div>
       {job && <JobProgress id={job} />}
       <TroubleNote trouble={trouble} />
-      {streams.length > 0 && <ReplicaTable picture={shown} />}
-      <section aria-labelledby="plan">
+      {streams.length > 0 && (
+        <div class="card">
+          <h2>Replicas</h2>
+          <ReplicaTable picture={shown} />
+        </div>
+      )}
+      <section class="card flow" aria-labelledby="plan">
         <h2 id="plan">Next step</h2>
         {document && !isLoading ? (
           <RecoveryPlan cluster={document} mayRecover={mayRecover} isRunning={state === "running"} />
@@ -102,12 +109,12 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
           ))}
       </section>
       {findings.length > 0 && (
-        <details open={isWhole && worst !== undefined}>
+        <details class="card" open={isWhole && worst !== undefined}>
           <summary>{countText(findings.length, "finding")}</summary>
           <Findings findings={findings} />
         </details>
       )}
-      <details open={streams.length === 0}>
+      <details class="card" open={streams.length === 0}>
         <summary>{countText(servers.length, "server")}</summary>
         <ServerTable servers={servers} />
       </details>

@@ -14,51 +14,54 @@ export function DrillList() {
     <>
       <div class="headline">
         <h1 id="title">Drills</h1>
-        <p class="lead">
+        <p class="soft">
           A drill restores streams to a temporary server and compares every message and consumer with the backup.
         </p>
       </div>
       {drills.length === 0 ? (
-        <>
+        <div class="card">
+          {" "}
           <p>No drill has run yet. To run one:</p>
           <Command text="relight drill restore" />
-        </>
+        </div>
       ) : (
-        <table class="drills">
-          <thead>
-            <tr>
-              <th scope="col">Drill</th>
-              <th scope="col">Result</th>
-              <th scope="col" class="number streams">
-                Streams
-              </th>
-              <th scope="col" class="number messages">
-                Messages
-              </th>
-              <th scope="col" class="number">
-                Duration
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {drills.map(({ id, at, passed, streams, messages, totalMs, partial }) => (
-              <tr key={id}>
-                <th scope="row">
-                  <a href={linkTo(["drills", id])}>
-                    <Time at={at} isFull />
-                  </a>
+        <div class="card">
+          <table class="drills">
+            <thead>
+              <tr>
+                <th scope="col">Drill</th>
+                <th scope="col">Result</th>
+                <th scope="col" class="number streams">
+                  Streams
                 </th>
-                <td>
-                  <Mark state={passed ? "safe" : "wrong"} />
-                  {passed ? (partial ? "passed (partial restore)" : "passed") : "failed"}
-                </td>
-                <td class="number streams">{groupDigits(streams)}</td>
-                <td class="number messages">{groupDigits(messages)}</td>
-                <td class="number">{formatSeconds(totalMs / 1_000)}</td>
+                <th scope="col" class="number messages">
+                  Messages
+                </th>
+                <th scope="col" class="number">
+                  Duration
+                </th>
               </tr>
-            ))}
-          </tbody>
-        </table>
+            </thead>
+            <tbody>
+              {drills.map(({ id, at, passed, streams, messages, totalMs, partial }) => (
+                <tr key={id}>
+                  <th scope="row">
+                    <a href={linkTo(["drills", id])}>
+                      <Time at={at} isFull />
+                    </a>
+                  </th>
+                  <td>
+                    <Mark state={passed ? "safe" : "wrong"} />
+                    {passed ? (partial ? "passed (partial restore)" : "passed") : "failed"}
+                  </td>
+                  <td class="number streams">{groupDigits(streams)}</td>
+                  <td class="number messages">{groupDigits(messages)}</td>
+                  <td class="number">{formatSeconds(totalMs / 1_000)}</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
       )}
     </>
   );

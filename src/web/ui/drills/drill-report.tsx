@@ -61,29 +61,31 @@ export function DrillReport({ id, repository }: Props) {
           <dd>{formatSeconds(totalMs / 1_000)}</dd>
         </div>
       </dl>
-      <table class="results">
-        <thead>
-          <tr>
-            <th scope="col">Stream</th>
-            <th scope="col" class="number">
-              Messages
-            </th>
-            <th scope="col">Compared with the backup</th>
-          </tr>
-        </thead>
-        <tbody>
-          {results.map(({ stream, messages: restored, text, passed: isSame }) => (
-            <tr key={stream}>
-              <th scope="row">
-                <Mark state={isSame ? "safe" : "wrong"} />
-                {stream}
+      <div class="card">
+        <table class="results">
+          <thead>
+            <tr>
+              <th scope="col">Stream</th>
+              <th scope="col" class="number">
+                Messages
               </th>
-              <td class="number">{groupDigits(restored)}</td>
-              <td>{text}</td>
+              <th scope="col">Compared with the backup</th>
             </tr>
-          ))}
-        </tbody>
-      </table>
+          </thead>
+          <tbody>
+            {results.map(({ stream, messages: restored, text, passed: isSame }) => (
+              <tr key={stream}>
+                <th scope="row">
+                  <Mark state={isSame ? "safe" : "wrong"} />
+                  {stream}
+                </th>
+                <td class="number">{groupDigits(restored)}</td>
+                <td>{text}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
       <p class="soft signature">
         Anyone with a repository key can verify this report: <code>relight drill verify-report {signature}</code>
       </p>

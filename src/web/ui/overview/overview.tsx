@@ -1,51 +1,54 @@
+import { useMemo } from "preact/hooks";
+import { visibleText } from "../../../text/visible-text.ts";
 import type { OverviewDocument } from "../../server/api.ts";
-import { problemsOf } from "../../server/documents/problems.ts";
+import { noticeProblem, problemsOf } from "../../server/documents/problems.ts";
 import { NextBackup } from "../backups/next-backup.tsx";
 import { Mark, Time } from "../parts/mark.tsx";
-import { ProblemDetails, Problems } from "../parts/problems.tsx";
+import { Problems } from "../parts/problems.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { place } from "../place.ts";
 import { ShardTable } from "./shard-table.tsx";
 import { StreamTable } from "./stream-table.tsx";
+import { summaryTiles } from "./summary-tiles.ts";
 
 export function Overview({ overview }: { readonly overview: OverviewDocument }) {
-  const { headline, state, repository, at, verifiedAt, alarms, streams, shards, copies, trouble } = overview;
-  const [first, ...more] = headline;
-  const [worst, ...others] = problemsOf(alarms, trouble);
+  const { headline, state, repository, at, alarms, notices, streams, shards, total, trouble, isRetired } = overview;
+  const [title, ...explanation] = headline;
+  const problems = useMemo(() => [...problemsOf(alarms, trouble), ...notices.map(noticeProblem)], [overview]);
+  // Otherwise the tiles and the problems repeat the rest of the headline.
+  const needsExplanation = isRetired || trouble || (total === null && problems.length === 0);
   const job = place.value.query.get("job");
   return (
     <>
-      <div class="headline">
-        <h1 id="title" aria-live="polite">
-          <Mark state={state} />
-          {first}
-        </h1>
-        {worst && <ProblemDetails problem={worst} />}
-        {more.length > 0 && <p class={worst ? "outlook" : "lead"}>{more.join(" ")}</p>}
-        {!trouble && <NextBackup />}
-        <p class="soft">
-          {repository} at <Time at={at} />
-          {verifiedAt && (
-            <>
-              , verified <Time at={verifiedAt} />
-            </>
-          )}
-        </p>
-        {copies.map((copy) => (
-          <p class="soft" key={copy.name}>
-            <Mark state={copy.state} /> {copy.text}
+      <div class="title-bar">
+        <div>
+          <h1 id="title" aria-live="polite">
+            <Mark state={state} />
+            {title}
+          </h1>
+          {needsExplanation && <p>{explanation.join(" ")}</p>}
+          <p class="soft">
+            Repository {repository} · updated <Time at={at} />
           </p>
-        ))}
+        </div>
+        {!trouble && <NextBackup />}
       </div>
       {job && <JobProgress id={job} />}
-      {others.length > 0 && (
-        <section aria-labelledby="alarms">
-          <h2 id="alarms">
-            {others.length} more {others.length === 1 ? "problem" : "problems"}
-          </h2>
-          <Problems problems={others} />
-        </section>
-      )}
+      <div class="summary">
+        <dl class="tiles">
+          {summaryTiles(overview).map((tile) => (
+            <div key={tile.label} data-state={tile.state}>
+              <dt>{tile.label}</dt>
+              <dd class="reading">{tile.value}</dd>
+              <dd class="detail" title={visibleText(tile.detail)}>
+                {tile.state && <Mark state={tile.state} />}
+                {tile.detail}
+              </dd>
+            </div>
+          ))}
+        </dl>
+        <Problems problems={problems} />
+      </div>
       {shards.length > 0 && <ShardTable shards={shards} />}
       {streams.length > 0 && <StreamTable streams={streams} />}
     </>

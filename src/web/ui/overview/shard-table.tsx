@@ -6,7 +6,7 @@ import { Mark, Time } from "../parts/mark.tsx";
 export function ShardTable({ shards }: { readonly shards: readonly ShardRow[] }) {
   const running = shards.filter(({ isRunning }) => isRunning).length;
   return (
-    <details class="shards" open={shards.some(({ state }) => state !== "safe")}>
+    <details class="card shards" open={shards.some(({ state }) => state !== "safe")}>
       <summary>
         {running === shards.length ? "All" : `${running} of`} {shards.length} shards {running === 1 ? "is" : "are"}{" "}
         running

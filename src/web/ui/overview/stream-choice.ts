@@ -11,7 +11,7 @@ const orders = {
   loss: ({ lossMs }) => -lossMs,
   restore: ({ restoreMs }) => -(restoreMs ?? Number.POSITIVE_INFINITY),
   proven: ({ provenAt }) => provenAt ?? "",
-  messages: ({ messages }) => -messages,
+  messages: ({ messages, restoredMessages = messages }) => -restoredMessages,
   size: ({ bytes }) => -(bytes ?? 0),
 } satisfies Readonly<Record<string, (row: StreamRow) => number | string>>;
 

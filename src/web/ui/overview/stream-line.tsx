@@ -1,7 +1,8 @@
 import { formatBytes, groupDigits } from "../../../text/text.ts";
+import { visibleText } from "../../../text/visible-text.ts";
 import { dayWords } from "../../../time/duration.ts";
 import type { StreamRow } from "../../server/api.ts";
-import { Mark, Time } from "../parts/mark.tsx";
+import { Mark, stateNames, Time } from "../parts/mark.tsx";
 import { AtRisk, Target } from "../parts/target.tsx";
 import { linkTo } from "../place.ts";
 
@@ -15,17 +16,25 @@ interface Props {
 
 export function StreamLine({ row, hasAccounts, index }: Props) {
   const { account, stream, state, safeUntil, target, restoreMs, provenAt, messages, bytes, trend, note } = row;
+  const statusText = (
+    <>
+      <Mark state={state} />
+      {note || <span aria-hidden="true">{stateNames[state]}</span>}
+    </>
+  );
   return (
     <tr aria-rowindex={index}>
       <th scope="row" class="stream">
-        <Mark state={state} />
-        <a href={linkTo(["streams", account, stream])}>
+        <a href={linkTo(["streams", account, stream])} title={visibleText(stream)}>
           {hasAccounts && <span class="soft">{row.accountName ?? account}/</span>}
           {stream}
         </a>
         {/* Where there is no room for its column. */}
-        <small class={state}>{note}</small>
+        <small class={state}>{statusText}</small>
       </th>
+      <td class={`unexpected ${state}`}>
+        <span>{statusText}</span>
+      </td>
       <td class="until">
         <Time at={safeUntil} />
       </td>
@@ -39,7 +48,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
         {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
         {row.isPartlyDrilled && <small class="soft"> partially</small>}
       </td>
-      <td class="messages number">{groupDigits(messages)}</td>
+      <td class="messages number">{groupDigits(row.restoredMessages ?? messages)}</td>
       <td class="size number">{bytes !== null && formatBytes(bytes)}</td>
       <td class="trend">
         {trend.length > 1 && (
@@ -48,7 +57,6 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
           </svg>
         )}
       </td>
-      <td class={`unexpected ${state}`}>{note}</td>
     </tr>
   );
 }

@@ -10,14 +10,14 @@ import { StreamLine } from "./stream-line.tsx";
 
 const columns: readonly { readonly name: string; readonly order?: Order; readonly kind: string }[] = [
   { name: "Stream", order: "name", kind: "stream" },
+  { name: "Status", order: "state", kind: "unexpected" },
   { name: "Last backup", order: "until", kind: "until" },
-  { name: "Data at risk", order: "loss", kind: "loss number" },
-  { name: "Restore time", order: "restore", kind: "restore number" },
-  { name: "Last tested", order: "proven", kind: "proven" },
+  { name: "RPO", order: "loss", kind: "loss number" },
+  { name: "RTO", order: "restore", kind: "restore number" },
+  { name: "Last drill", order: "proven", kind: "proven" },
   { name: "Messages", order: "messages", kind: "messages number" },
   { name: "Size", order: "size", kind: "size number" },
   { name: "Growth", kind: "trend" },
-  { name: "Problem", order: "state", kind: "unexpected" },
 ];
 
 export function StreamTable({ streams }: { readonly streams: readonly StreamRow[] }) {
@@ -32,7 +32,7 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
   const sortBy = (order: Order): void =>
     choose({ sort: choice.order !== order ? order : choice.isReversed ? null : `-${order}` });
   return (
-    <section aria-labelledby="streams">
+    <section class="card" aria-labelledby="streams">
       <div class="choice">
         <h2 id="streams">Streams</h2>
         <input
@@ -57,10 +57,14 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
           </select>
         )}
         <States streams={streams} chosen={choice.state} />
-        {streams.length > 1 && <a href={linkTo(["restore"])}>Restore multiple</a>}
         <p role="status" class="soft">
           {rows.length < streams.length && `${groupDigits(rows.length)} of ${groupDigits(streams.length)} streams`}
         </p>
+        {streams.length > 1 && (
+          <a class="button" href={linkTo(["restore"])}>
+            Restore multiple
+          </a>
+        )}
       </div>
       <table class="streams" aria-rowcount={rows.length + 1}>
         <thead>
@@ -96,14 +100,9 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
           <Gap height={(rows.length - end) * height} />
         </tbody>
       </table>
+      {rows.length === 0 && <p class="empty">No streams match the filters.</p>}
       <p class="soft legend">
-        “Data at risk” is the time since the last backup. Messages from that period would be lost in a disaster. The
-        limits are the configured RPO and RTO.
-        <span class="of-wide-table">
-          {" "}
-          “Last tested” is the last successful restore drill. “Growth” is the message count over the last week, or since
-          the first backup.
-        </span>
+        RPO is the time since the latest recovery point. RTO is the restore time, estimated from the last drill.
       </p>
     </section>
   );
@@ -119,10 +118,9 @@ const Gap = ({ height }: { readonly height: number }) => (
 
 function States({ streams, chosen }: { readonly streams: readonly StreamRow[]; readonly chosen: PageState | null }) {
   const counts = useMemo(() => Object.groupBy(streams, ({ state }) => state), [streams]);
-  const states = (["wrong", "late", "safe"] as const).filter((state) => counts[state]);
-  if (states.length < 2 && chosen === null) return null;
+  const states = ["wrong", "late", "safe"] as const;
   return (
-    <fieldset class="states" aria-label="Show">
+    <fieldset class="states" aria-label="State">
       {[null, ...states].map((state) => (
         <button key={state} type="button" aria-pressed={state === chosen} onClick={() => choose({ state })}>
           {state ? stateNames[state] : "All"}{" "}

@@ -5,7 +5,7 @@ import { Advice } from "./advice.tsx";
 import { Prose } from "./prose.tsx";
 
 const shapes: Readonly<Record<PageState, string>> = {
-  safe: "M8 4.5a3.5 3.5 0 1 0 0 7a3.5 3.5 0 0 0 0-7z",
+  safe: "M8 2.5a5.5 5.5 0 1 0 0 11a5.5 5.5 0 0 0 0-11z",
   late: "M8 2 15 14H1z",
   wrong: "M8 .5 15.5 8 8 15.5.5 8z",
 };
@@ -20,6 +20,18 @@ export function Mark({ state }: { readonly state: PageState }) {
         <path d={shapes[state]} />
       </svg>
       <span class="unseen">{stateNames[state]}: </span>
+    </span>
+  );
+}
+
+/** A state with a visible label. */
+export function Badge({ state, label = stateNames[state] }: { readonly state: PageState; readonly label?: string }) {
+  return (
+    <span class={`badge ${state}`}>
+      <svg viewBox="0 0 16 16" aria-hidden="true">
+        <path d={shapes[state]} />
+      </svg>
+      {label}
     </span>
   );
 }
@@ -52,7 +64,7 @@ export function Pending({
     );
   }
   return (
-    <div class="headline" role="alert">
+    <div class="card failure" role="alert">
       <h1 id="title">
         <Mark state="wrong" />
         {trouble.code === undefined ? "Relight is not responding." : title}

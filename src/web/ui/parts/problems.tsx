@@ -1,84 +1,136 @@
 import { useState } from "preact/hooks";
+import { countText, shortNameList } from "../../../text/text.ts";
 import type { Problem } from "../../server/documents/problems.ts";
-import { linkTo, place } from "../place.ts";
+import { adviceOf } from "../advice.ts";
+import { linkTo } from "../place.ts";
 import { sentence } from "../texts.ts";
 import { Advice } from "./advice.tsx";
-import { LossActions } from "./loss-actions.tsx";
-import { Mark, Time } from "./mark.tsx";
+import { AcceptLoss, LossCommands, lossActions } from "./loss-actions.tsx";
+import { Badge, Time } from "./mark.tsx";
 import { Prose } from "./prose.tsx";
 
-/** More of them push the streams out of sight. */
-const shownAtFirst = 4;
+/** More rows would push the streams out of sight. */
+const maxInitialRows = 10;
+const columns = ["Severity", "Stream", "What happened", "When", "Who", "Action"];
 
-/** Problems, each under its own title. */
+/** The open problems, worst first. Renders nothing if there are none. */
 export function Problems({ problems }: { readonly problems: readonly Problem[] }) {
-  const [isWhole, showAll] = useState(false);
-  const shown = isWhole ? problems : problems.slice(0, shownAtFirst);
+  const [showsAll, setShowsAll] = useState(false);
+  if (problems.length === 0) return null;
+  const shown = showsAll ? problems : problems.slice(0, maxInitialRows);
   return (
-    <>
-      <ul class="findings">
+    <section class="card">
+      <h2>{countText(problems.length, "open problem")}</h2>
+      <table class="problems">
+        <thead>
+          <tr>
+            {columns.map((column) => (
+              <th key={column} scope="col">
+                {column}
+              </th>
+            ))}
+          </tr>
+        </thead>
         {shown.map((problem) => (
-          <li key={problem.id}>
-            <Mark state={problem.state} />
-            <div>
-              <strong>{problem.title}</strong>
-              <ProblemDetails problem={problem} />
-            </div>
-          </li>
+          <ProblemRow key={problem.id} problem={problem} />
         ))}
-      </ul>
+      </table>
       {shown.length < problems.length && (
-        <button type="button" onClick={() => showAll(true)}>
+        <button type="button" onClick={() => setShowsAll(true)}>
           Show all {problems.length} problems
         </button>
       )}
-    </>
+    </section>
   );
 }
 
-/** What happened, why, and what to do. */
-export function ProblemDetails({ problem }: { readonly problem: Problem }) {
-  const { kind, details, folded, cause, hint, since, about } = problem;
-  const path = about && ["streams", about.account, about.stream];
-  const isOnStream = place.value.path[0] === "streams";
+type Panel = "details" | "accept";
+
+function ProblemRow({ problem }: { readonly problem: Problem }) {
+  const { kind, state, title, details, folded, cause, hint, about, scope, actors = [] } = problem;
+  const [panel, setPanel] = useState<Panel | undefined>(kind === "repository" ? "details" : undefined);
+  const loss = lossActions(problem);
+  const view = loss ? undefined : adviceOf(hint).view;
+  const time = problem.requestedAt ?? problem.since;
+  const causes = cause ? [`Cause: ${cause}`] : [];
+  const summary = causes[0] ?? details[0]?.replace(`${scope}: `, "");
+  const toggle = (target: Panel, label: string) => (
+    <button
+      type="button"
+      aria-expanded={panel === target}
+      onClick={() => setPanel(panel === target ? undefined : target)}
+    >
+      {label}
+    </button>
+  );
   return (
-    <div class="problem">
-      {details.map((text) => (
-        <p key={text}>
-          <Prose text={sentence(text)} />
-        </p>
-      ))}
-      {cause && (
-        <p class="cause">
-          Cause: <Prose text={sentence(cause, { isContinued: true })} />
-        </p>
+    <tbody>
+      <tr>
+        <td class="severity">
+          <Badge state={state} />
+        </td>
+        <th scope="row" class="scope">
+          {about ? <a href={linkTo(["streams", about.account, about.stream])}>{scope}</a> : (scope ?? "Site")}
+        </th>
+        <td class="what">
+          <strong>{title.replace(/\.$/, "")}</strong>
+          {summary && panel !== "details" && (
+            <p class="soft">
+              <Prose text={sentence(summary)} />
+            </p>
+          )}
+        </td>
+        <td class="when">{time && <Time at={time} />}</td>
+        <td class="who">{actors.length > 0 && shortNameList(actors, 2)}</td>
+        <td class="remedy">
+          <div>
+            {loss && (
+              <button type="button" class="main" onClick={() => location.assign(loss.undoLink)}>
+                Undo<span class="unseen"> data loss in {scope}</span>
+              </button>
+            )}
+            {loss?.releaseCommand && toggle("accept", problem.isTail ? "Discard older messages" : "Accept the loss")}
+            {view && (
+              <a class="button" href={linkTo([view.path])}>
+                Open {view.name}
+              </a>
+            )}
+            {toggle("details", loss || view ? "Details" : "How to fix")}
+          </div>
+        </td>
+      </tr>
+      {panel && (
+        <tr class="expanded">
+          <td colSpan={columns.length}>
+            {panel === "accept" && loss ? (
+              <AcceptLoss loss={loss} />
+            ) : (
+              <div class="problem">
+                <Paragraphs texts={[...details, ...causes]} />
+                {loss ? <LossCommands loss={loss} /> : <Advice hint={hint} />}
+                {folded.length > 0 && (
+                  <details>
+                    <summary>{countText(folded.length, "related alarm")}</summary>
+                    <Paragraphs texts={folded} />
+                  </details>
+                )}
+              </div>
+            )}
+          </td>
+        </tr>
       )}
-      {kind === "history" && (path || problem.incident) ? <LossActions problem={problem} /> : <Advice hint={hint} />}
-      <More details={folded} />
-      <p class="soft">
-        {since && (
-          <>
-            Since <Time at={since} />.{" "}
-          </>
-        )}
-        {path && !isOnStream && <a href={linkTo(path)}>Open {about.stream}</a>}
-      </p>
-    </div>
+    </tbody>
   );
 }
 
-function More({ details }: { readonly details: readonly string[] }) {
-  if (details.length === 0) return null;
+function Paragraphs({ texts }: { readonly texts: readonly string[] }) {
   return (
-    <details>
-      <summary>
-        {details.length} related {details.length === 1 ? "alarm" : "alarms"}
-      </summary>
-      {details.map((text) => (
+    <>
+      {texts.map((text) => (
         <p key={text}>
           <Prose text={sentence(text)} />
         </p>
       ))}
-    </details>
+    </>
   );
 }

@@ -1,7 +1,9 @@
+import type { ComponentChildren } from "preact";
 import type { ClusterStep, JobDocument } from "../../server/api.ts";
 import { jobs } from "../live.ts";
+import { choose, linkTo, place } from "../place.ts";
 import { inOwnZone } from "../texts.ts";
-import { useDocument } from "../use-document.ts";
+import { type Loaded, useDocument } from "../use-document.ts";
 import { Command } from "./command.tsx";
 import { TroubleNote } from "./mark.tsx";
 
@@ -71,15 +73,34 @@ function Summary({ parts }: { readonly parts: NonNullable<JobDocument["summary"]
   );
 }
 
-/** A restore or a recovery, while it runs and afterwards. */
-export function JobProgress({ id }: { readonly id: string }) {
+/** The latest known state of a job. An event and a response can arrive in either order, so a final state wins. */
+function useJob(id: string): Omit<Loaded<JobDocument>, "isLoading"> {
   const { document, trouble } = useDocument<JobDocument>(`jobs/${encodeURIComponent(id)}`);
-  const told = [jobs.value.get(id), document];
-  const job = told.find((one) => one && one.state !== "running") ?? told.find((one) => one);
+  const states = [jobs.value.get(id), document].filter((job) => job !== undefined);
+  return { document: states.find(({ state }) => state !== "running") ?? states[0], trouble };
+}
+
+interface JobProps {
+  readonly id: string;
+  /** Renders above the job's progress. */
+  readonly lead?: (job: JobDocument) => ComponentChildren;
+}
+
+/** A restore or a recovery, while it runs and afterwards. */
+export function JobProgress({ id, lead }: JobProps) {
+  const { document: job, trouble } = useJob(id);
   if (!job) return trouble ? <TroubleNote trouble={trouble} /> : <p role="status">Starting …</p>;
   return (
-    <section class="job" aria-labelledby="job">
-      <h2 id="job">{job.what}</h2>
+    <section class="card flow job" aria-labelledby="job">
+      <header>
+        <h2 id="job">{job.what}</h2>
+        {job.state !== "running" && (
+          <button type="button" onClick={closeJob}>
+            Close
+          </button>
+        )}
+      </header>
+      {lead?.(job)}
       {job.target?.map((line) => (
         <p key={line}>{line}</p>
       ))}
@@ -98,4 +119,10 @@ export function JobProgress({ id }: { readonly id: string }) {
       </div>
     </section>
   );
+}
+
+function closeJob(): void {
+  // Without a job, the incident view would plan the finished undo again.
+  if (place.value.path[0] === "incident") location.assign(linkTo([]));
+  else choose({ job: null });
 }

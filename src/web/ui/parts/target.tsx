@@ -11,7 +11,7 @@ interface Props {
   readonly tailMs?: number | undefined;
 }
 
-/** A span against what was promised: "4 min", "limit 15 min". */
+/** A span against what was promised: "4 min", "target 15 min". */
 export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
   if (ms === null) return <span class="soft">unknown</span>;
   const isMissed = atMostMs !== null && ms > atMostMs;
@@ -19,8 +19,8 @@ export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
     <>
       {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "none" : tableSpan(ms)}
       {isEstimate && <small class="soft"> estimated</small>}
-      {atMostMs !== null && ms > 0 && <small class="limit"> limit {tableSpan(atMostMs)}</small>}
-      {tailMs !== undefined && <small class="tail"> newest messages only: about {tableSpan(tailMs)}</small>}
+      {atMostMs !== null && ms > 0 && <small class="limit"> target {tableSpan(atMostMs)}</small>}
+      {tailMs !== undefined && <small class="tail"> tail only: {tableSpan(tailMs)}</small>}
     </>
   );
 }

@@ -14,7 +14,7 @@ interface Props {
 }
 
 function plan(consumer: string, keepsMoment: boolean): void {
-  choose({ consumer, undo: null, job: null, ...(!keepsMoment && { at: null }) });
+  choose({ consumer, undo: null, restore: null, job: null, ...(!keepsMoment && { at: null }) });
   scrollTo(0, 0);
 }
 
@@ -22,7 +22,7 @@ export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
   const [isWhole, showAll] = useState(false);
   const shown = isWhole ? consumers : consumers.slice(0, shownAtFirst);
   return (
-    <section aria-labelledby="consumers">
+    <section class="card" aria-labelledby="consumers">
       <h2 id="consumers">Consumers</h2>
       {lost.slice(0, isWhole ? undefined : shownAtFirst).map(({ name, text }) => (
         <p key={name} class="note late">

@@ -81,7 +81,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
         </p>
       )}
       <TroubleNote trouble={trouble} />
-      {plan && <RestorePlan key={plan.plan} plan={plan} mayRestore={mayRestore} action="Undo" isMerge />}
+      {plan && <RestorePlan key={plan.plan} plan={plan} mayRestore={mayRestore} action="Undo" />}
     </div>
   );
 }

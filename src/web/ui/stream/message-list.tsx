@@ -35,7 +35,7 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
   useEffect(() => void load(null), [wanted]);
   const { messages, warnings, next } = shown;
   return (
-    <section aria-labelledby="messages">
+    <section class="card" aria-labelledby="messages">
       <h2 id="messages">
         {things[kind]} at <Time at={shown.at} isFull />
       </h2>
@@ -93,6 +93,9 @@ function Message({
     <li>
       <details>
         <summary>
+          <span class="sequence">
+            <span class="unseen">Sequence </span>#{sequence}
+          </span>
           <bdi>{name ?? subject}</bdi>
           <span class="soft">{formatBytes(bytes)}</span>
           <span class="soft">

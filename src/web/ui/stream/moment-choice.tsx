@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { clockText, momentExamples, momentText, readMoment } from "../../../time/moment.ts";
 import type { BackupPoint } from "../../server/api.ts";
 import { backupAfter, backupBefore } from "./moments.ts";
@@ -9,13 +9,18 @@ interface Props {
   readonly isNewest: boolean;
   /** null: the newest backup. */
   readonly onPick: (time: string | null) => void;
+  /** Reports whether the text in the field is a time. If it is not, `at` is still the previous time. */
+  readonly onValidity?: (isValid: boolean) => void;
 }
 
-export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
+export function MomentChoice({ backups, at, isNewest, onPick, onValidity }: Props) {
   const earlier = backupBefore(backups, at);
   const later = isNewest ? undefined : backupAfter(backups, at);
   const [draft, setDraft] = useState<string | null>(null);
   const typed = draft === null ? undefined : readMoment(draft);
+  const isValid = draft === null || Boolean(typed);
+  useLayoutEffect(() => onValidity?.(isValid), [isValid]);
+  useLayoutEffect(() => setDraft(null), [isNewest ? null : at]);
   const pickTyped = (text: string): void => {
     const moment = readMoment(text);
     if (moment) onPick(moment.time.toISOString());
@@ -28,7 +33,7 @@ export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
         <input
           type="text"
           value={draft ?? clockText(new Date(at))}
-          aria-invalid={draft !== null && !typed}
+          aria-invalid={!isValid}
           aria-describedby="moment-understood"
           onInput={({ currentTarget }) => setDraft(currentTarget.value)}
           onChange={({ currentTarget }) => pickTyped(currentTarget.value)}
@@ -44,7 +49,7 @@ export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
         Latest
       </button>
       <p id="moment-understood">
-        {draft !== null && !typed
+        {!isValid
           ? `Enter a time such as ${momentExamples}.`
           : `${momentText(typed?.time ?? new Date(at))}. ${typed?.doubt ?? ""}`}
       </p>

@@ -4,15 +4,13 @@ import { Advice } from "../parts/advice.tsx";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
 import { NotAllowed } from "../parts/not-allowed.tsx";
-import { choose } from "../place.ts";
+import { choose, place } from "../place.ts";
 import { ask } from "../server.ts";
 import { inOwnZone, sentence } from "../texts.ts";
 
 interface Props {
   readonly plan: RestorePlanDocument;
   readonly mayRestore: boolean;
-  /** The lines of a merge are facts, and have no order. */
-  readonly isMerge: boolean;
   readonly action?: "Restore" | "Undo";
   /** Asks for the plan of the other way to merge. */
   readonly onAppend?: (append: boolean) => void;
@@ -21,18 +19,23 @@ interface Props {
 }
 
 /** What a restore would do. It begins when somebody has typed what it is about. */
-export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onAppend, onBegun }: Props) {
+export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, onBegun }: Props) {
   const { steps, warnings, refusals, command, confirm } = plan;
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
-  const List = isMerge ? "ul" : "ol";
   const title = useRef<HTMLHeadingElement>(null);
   useEffect(() => title.current?.focus(), []);
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
     const { id } = await ask<JobDocument>("restore", { method: "POST", body: order });
     onBegun?.();
-    choose({ job: id, undo: null, consumer: null });
+    choose({
+      job: id,
+      undo: null,
+      consumer: null,
+      restore: null,
+      ...(place.value.path[0] === "streams" && { at: null }),
+    });
     scrollTo(0, 0);
   };
   return (
@@ -41,7 +44,9 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
         {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "Planned changes"}
       </h3>
       {plan.target?.map((line) => (
-        <p key={line}>{line}</p>
+        <p key={line} class="address">
+          {line}
+        </p>
       ))}
       {refusals.map(({ text, hint }) => (
         <div key={text} class="note wrong">
@@ -50,11 +55,11 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
         </div>
       ))}
       {refusals.length === 0 && (
-        <List>
+        <ul>
           {steps.map((step) => (
             <li key={step}>{inOwnZone(step)}</li>
           ))}
-        </List>
+        </ul>
       )}
       {warnings.map((warning) => (
         <p key={warning} class="note late">
@@ -72,7 +77,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
         <>
           {canBegin && <Confirmation words={[confirm]} action={action} onConfirm={begin} />}
           {!mayRestore && <NotAllowed action={action} change="restore" />}
-          <p>{canBegin ? "Or on the command line:" : `${action} from the command line:`}</p>
+          <p>{canBegin ? "Equivalent command:" : `${action} from the command line:`}</p>
           <Command text={command} />
         </>
       )}

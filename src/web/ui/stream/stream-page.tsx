@@ -12,7 +12,9 @@ import { ConsumerTable } from "./consumer-table.tsx";
 import { EventList } from "./event-list.tsx";
 import { MessageList } from "./message-list.tsx";
 import { MomentChoice } from "./moment-choice.tsx";
-import { RestoreForm } from "./restore-form.tsx";
+import { RestoreStepper } from "./restore-stepper.tsx";
+import { RestoreWizard } from "./restore-wizard.tsx";
+import { RetentionCard } from "./retention-card.tsx";
 import { Timeline } from "./timeline.tsx";
 import { UndoPanel } from "./undo-panel.tsx";
 
@@ -23,6 +25,8 @@ interface Props {
   readonly alarms: readonly AlarmRow[];
   readonly mayRestore: boolean;
 }
+
+const kindNames = { stream: "Stream", bucket: "Key-value bucket", objects: "Object store" } as const;
 
 export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
@@ -38,71 +42,79 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const job = query.get("job");
   const isUndoing = query.has("undo");
   const consumer = query.get("consumer") ?? undefined;
+  const isRestoring = query.has("restore") && !isUndoing && consumer === undefined;
+  const isPlanning = isRestoring || isUndoing || consumer !== undefined;
   const pick = (time: string | null): void => choose({ at: time });
   return (
     <>
-      <div class="headline">
-        <p class="soft">
-          {row.accountName ?? account} /{" "}
-          {{ stream: "stream", bucket: "key-value bucket", objects: "object store" }[kind]}
-        </p>
-        <h1 id="title">
-          <Mark state={trouble ? "wrong" : row.state} />
-          {stream}
-        </h1>
+      <div class="title-bar">
+        <div>
+          <h1 id="title">
+            <Mark state={trouble ? "wrong" : row.state} />
+            {stream}
+          </h1>
+          <p class="soft">
+            {kindNames[kind]}
+            {account && ` in account ${row.accountName ?? account}`}
+          </p>
+        </div>
+        {!isPlanning && (
+          <button type="button" class="main" onClick={() => choose({ restore: "new", job: null })}>
+            Restore …
+          </button>
+        )}
       </div>
-      {/* What somebody has just asked for comes first, so that a phone shows it. */}
-      {isUndoing && <UndoPanel key={path} account={account} stream={stream} mayRestore={mayRestore} />}
+      {isRestoring && <RestoreWizard stream={document} at={chosen} mayRestore={mayRestore} />}
+      {isUndoing && <UndoPanel stream={document} mayRestore={mayRestore} />}
       {consumer !== undefined && !isUndoing && (
         <UndoPanel
-          key={`${path} ${consumer} ${chosen}`}
-          account={account}
-          stream={stream}
+          key={`${consumer} ${chosen}`}
+          stream={document}
           consumer={consumer}
           to={chosen ?? undefined}
           mayRestore={mayRestore}
         />
       )}
-      {job && <JobProgress id={job} />}
+      {job && (
+        <JobProgress
+          id={job}
+          lead={({ state }) => <RestoreStepper current={state === "running" ? "Progress" : "Result"} />}
+        />
+      )}
       <TroubleNote trouble={trouble} />
-      <Problems
-        problems={problemsOf(
-          alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
-        )}
-      />
+      {!isUndoing && (
+        <Problems
+          problems={problemsOf(
+            alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
+          )}
+        />
+      )}
       {!trouble && <Facts row={row} momentsSince={momentsSince} />}
-      <section aria-labelledby="timeline">
+      <section class="card" aria-labelledby="timeline">
         <h2 id="timeline">Timeline</h2>
         <Timeline row={row} backups={backups} events={events} at={at} onPick={pick} />
-        <MomentChoice backups={backups} at={at} isNewest={chosen === null} onPick={pick} />
+        {!isRestoring && <MomentChoice backups={backups} at={at} isNewest={chosen === null} onPick={pick} />}
         <EventList events={events} onPick={pick} />
       </section>
-      <ConsumerTable consumers={consumers} lost={lostConsumers} hasMoment={chosen !== null} />
-      <div class="sides">
-        <MessageList
-          key={`${path} ${chosen} ${restored}`}
-          path={path}
-          row={row}
-          mayRestore={mayRestore}
-          kind={kind}
-          at={at}
-          isNewest={chosen === null}
-        />
-        <RestoreForm
-          key={`${path} ${chosen}`}
-          row={row}
-          kind={kind}
-          at={at}
-          mayRestore={mayRestore}
-          isNewest={chosen === null}
-        />
+      <div class="columns">
+        <ConsumerTable consumers={consumers} lost={lostConsumers} hasMoment={chosen !== null} />
+        <RetentionCard path={path} streamRetention={document.retention} revision={events.length} />
       </div>
+      <MessageList
+        key={`${chosen} ${restored}`}
+        path={path}
+        row={row}
+        mayRestore={mayRestore}
+        kind={kind}
+        at={at}
+        isNewest={chosen === null}
+      />
     </>
   );
 }
 
 function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince">) {
-  const { safeUntil, target, restoreMs, provenAt, comparedAt, messages, bytes } = row;
+  const { safeUntil, target, restoreMs, provenAt, comparedAt, messages, restoredMessages, bytes } = row;
   return (
     <dl class="facts">
       <div>
@@ -112,7 +124,7 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
         </dd>
       </div>
       <div>
-        <dt>Data at risk</dt>
+        <dt>Current RPO</dt>
         <dd>
           <AtRisk row={row} />
         </dd>
@@ -126,27 +138,28 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
         </div>
       )}
       <div>
-        <dt>Restore time</dt>
+        <dt>Estimated RTO</dt>
         <dd>
           <Target ms={restoreMs} atMostMs={target.backWithinMs} isEstimate={row.isPartlyDrilled} tailMs={row.tailMs} />
         </dd>
       </div>
       <div>
-        <dt>Last tested</dt>
+        <dt>Last drill</dt>
         <dd>
           {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
           {row.isPartlyDrilled && <small class="soft"> partially</small>}
         </dd>
       </div>
       <div>
-        <dt>Last compared</dt>
+        <dt>Compared with server</dt>
         <dd>{comparedAt ? dayWords(new Date(comparedAt), new Date()) : "never"}</dd>
       </div>
       <div>
         <dt>Messages</dt>
         <dd>
-          {groupDigits(messages)}
-          {bytes !== null && <small> in {formatBytes(bytes)}</small>}
+          {groupDigits(restoredMessages ?? messages)}
+          {restoredMessages !== undefined && <small> after the restore</small>}
+          {restoredMessages === undefined && bytes !== null && <small> {formatBytes(bytes)} stored</small>}
         </dd>
       </div>
     </dl>

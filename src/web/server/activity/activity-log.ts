@@ -1,0 +1,130 @@
+import type { Failure } from "../../../maintenance/overview/alarm.ts";
+import type { WorkFailures } from "../../../maintenance/overview/facts.ts";
+import { changeKind, listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import { isUnreadable, readableSnapshots } from "../../../repository/snapshots/latest-entries.ts";
+import { inParallel, readAhead } from "../../../system/in-parallel.ts";
+import type { Change, NotedChange } from "../changes/change-log.ts";
+import {
+  type ActivityKind,
+  actionOutcome,
+  backupOutcome,
+  findReportType,
+  type Outcome,
+  unreadableOutcome,
+} from "./outcomes.ts";
+
+export interface ActivityRow extends Outcome {
+  /** Of the snapshot or the report. */
+  readonly id: string;
+  readonly kind: ActivityKind;
+  /** When the run ended; RFC 3339. */
+  readonly at: string;
+}
+
+export interface ActivityDocument {
+  /** Newest first. */
+  readonly rows: readonly ActivityRow[];
+  /** Pass it as `before` for older rows; null: there are none. */
+  readonly next: string | null;
+  /** The agent's jobs whose last attempt failed. Such an attempt often leaves no record. */
+  readonly failing: readonly (Failure & { readonly kind: ActivityKind })[];
+}
+
+export interface ActivityQuery {
+  readonly kind?: ActivityKind | undefined;
+  readonly before?: string | undefined;
+}
+
+/** A row whose record has not been read yet. */
+interface Entry extends Pick<ActivityRow, "id" | "kind" | "at"> {
+  /** Undefined if the record is unreadable. */
+  readonly read: () => Promise<Outcome | undefined>;
+}
+
+const pageSize = 50;
+const maxCachedOutcomes = 20 * pageSize;
+const concurrency = 8;
+const agentJobs = ["backup", "verification", "drill", "retention", "copy"] as const;
+
+/** The id breaks ties, so that paging neither skips nor repeats runs that ended in the same millisecond. */
+const sortKey = ({ at, id }: Entry): string => `${at}_${id}`;
+
+/** Lists past runs from the repository's snapshots and reports. Those are immutable, so their outcomes are cached. */
+export class ActivityLog {
+  readonly #repository: Repository;
+  #outcomes = new Map<string, Outcome>();
+  readonly #changes = new Map<string, NotedChange>();
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /** Throws the store's errors. */
+  async list({ kind, before }: ActivityQuery, failures: WorkFailures = {}): Promise<ActivityDocument> {
+    const isWanted = (candidate: ActivityKind): boolean => kind === undefined || candidate === kind;
+    const reports = await listReports(this.#repository);
+    const entries = [
+      ...(isWanted("backup") ? await this.#backupEntries() : []),
+      ...(isWanted("action") ? await this.#actionEntries(reports) : []),
+      ...this.#reportEntries(reports),
+    ]
+      .filter((entry) => isWanted(entry.kind) && (before === undefined || sortKey(entry) < before))
+      .sort((a, b) => (sortKey(a) < sortKey(b) ? 1 : -1));
+    const page = entries.slice(0, pageSize);
+    const rows = await Array.fromAsync(readAhead(page, concurrency, (entry) => this.#readRow(entry)));
+    this.#outcomes = new Map([...this.#outcomes].slice(-maxCachedOutcomes));
+    const oldest = page.at(-1);
+    return {
+      rows,
+      next: oldest && entries.length > pageSize ? sortKey(oldest) : null,
+      failing: agentJobs.filter(isWanted).flatMap((job) => (failures[job] ? { ...failures[job], kind: job } : [])),
+    };
+  }
+
+  async #readRow({ id, kind, at, read }: Entry): Promise<ActivityRow> {
+    const outcome = this.#outcomes.get(id) ?? (await read());
+    if (outcome) this.#outcomes.set(id, outcome);
+    return { id, kind, at, ...(outcome ?? unreadableOutcome) };
+  }
+
+  async #backupEntries(): Promise<readonly Entry[]> {
+    return (await this.#repository.snapshots()).map((name) => ({
+      id: name.id,
+      kind: "backup",
+      at: name.time.toISOString(),
+      read: async () => {
+        const [snapshot] = await Array.fromAsync(readableSnapshots(this.#repository, [name], undefined, isUnreadable));
+        return snapshot && backupOutcome(snapshot);
+      },
+    }));
+  }
+
+  #reportEntries(reports: readonly ReportName[]): readonly Entry[] {
+    return reports.flatMap((report) => {
+      const type = findReportType(report.kind);
+      if (!type) return [];
+      const read = async (): Promise<Outcome | undefined> => {
+        const content = await readIntactReport<object>(this.#repository, report);
+        return content && type.describe(content as never);
+      };
+      return { id: report.id, kind: type.kind, at: report.time.toISOString(), read };
+    });
+  }
+
+  /** An action has one record for its start and one for its end, and only their contents link the two. */
+  async #actionEntries(reports: readonly ReportName[]): Promise<readonly Entry[]> {
+    const names = reports.filter(({ kind }) => kind === changeKind);
+    const unread = names.filter(({ id }) => !this.#changes.has(id));
+    await inParallel(unread, concurrency, async (report) => {
+      const change = await readIntactReport<Change>(this.#repository, report);
+      if (change) this.#changes.set(report.id, { ...change, time: report.time });
+    });
+    const changes = names.flatMap(({ id }) => this.#changes.get(id) ?? []);
+    return [...Map.groupBy(changes, ({ id }) => id).values()].flatMap(([start, latest = start]) => {
+      if (!start || !latest) return [];
+      const read = async (): Promise<Outcome> => actionOutcome(start, latest);
+      return { id: `${latest.id}-${latest.state}`, kind: "action", at: latest.time.toISOString(), read };
+    });
+  }
+}

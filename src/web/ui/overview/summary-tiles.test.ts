@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { ago, overviewDocument, streamRow } from "../../../../test/support/page/page-documents.ts";
+import type { OverviewDocument, StreamRow } from "../../server/api.ts";
+import { summaryTiles } from "./summary-tiles.ts";
+
+function readTile(label: string, streams: readonly StreamRow[], changes: Partial<OverviewDocument> = {}): unknown {
+  const tile = summaryTiles(overviewDocument(streams, changes)).find((candidate) => candidate.label === label);
+  return [tile?.value, tile?.detail, tile?.state];
+}
+
+it("the RPO tile shows the stream that misses its target, not the one with the oldest backup", () => {
+  const strict = streamRow("PAY", { lossMs: 40_000, target: { loseAtMostMs: 30_000, backWithinMs: null } });
+  assert.deepEqual(readTile("Current RPO", [streamRow("LOGS"), strict]), ["40 s", "Target 30 s (PAY)", "wrong"]);
+});
+
+it("gives no RPO or RTO while the totals are unreliable", () => {
+  const totalCaveat = "Some streams have no backup";
+  for (const label of ["Current RPO", "Estimated RTO"])
+    assert.deepEqual(readTile(label, [streamRow("A")], { totalCaveat }), ["Unknown", totalCaveat, "late"]);
+});
+
+it("counts lost streams and streams without a backup as unprotected, but not expected deletions", () => {
+  const vanishedAt = ago(0);
+  const streams = [streamRow("A"), streamRow("LOST", { vanishedAt, state: "wrong" }), streamRow("TMP", { vanishedAt })];
+  assert.deepEqual(readTile("Protected streams", streams, { streamsWithoutBackup: 1 }), [
+    "1 of 3",
+    "2 streams with problems",
+    "wrong",
+  ]);
+});
+
+it("does not hide an empty copy behind a current one", () => {
+  const copy = { name: "a", place: "/a", state: "safe", newestAt: ago(0), text: "" } as const;
+  const copies = [copy, { ...copy, name: "b", state: "late", newestAt: null } as const];
+  assert.deepEqual(readTile("Off-site copy", [], { copies }), ["Empty", "b (oldest of 2)", "late"]);
+});
