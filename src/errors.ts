@@ -253,7 +253,7 @@ const entries = {
   HISTORY_DIVERGED: {
     exit: ExitCode.diverged,
     meaning: "A stream has diverged from its last backup: the same sequence numbers now contain different messages.",
-    hint: hintWith`The stream's earlier backups are kept. To see the data loss and how to undo it, run: ${suggested`relight snapshots`}`,
+    hint: hintWith`Earlier backups are kept. To list losses and recovery commands, run: ${suggested`relight snapshots`}`,
   },
   PACKS_PRUNED: {
     exit: ExitCode.failed,
@@ -424,8 +424,8 @@ const entries = {
   },
   CONSUMERS_LEFT: {
     exit: ExitCode.incomplete,
-    meaning: "The stream is fully restored, but a consumer still has temporary settings from an interrupted undo.",
-    hint: "Make sure the consumer's client is running, then rerun the command.",
+    meaning: "The stream is fully restored, but an interrupted undo left a consumer's configuration modified.",
+    hint: "To revert the configuration, start the consumer's client and rerun the command.",
   },
   KEYS_LEFT: {
     exit: ExitCode.incomplete,
@@ -459,7 +459,7 @@ const entries = {
   SERVER_START_FAILED: {
     exit: ExitCode.failed,
     meaning: "A local nats-server failed to start.",
-    hint: "Check the server log in the error message for the cause.",
+    hint: "Check this host's load and free disk space, then retry.",
   },
 } as const satisfies Record<string, CatalogueEntry>;
 

@@ -202,7 +202,10 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       write("old");
       Object.assign(process.env, { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "dr" });
       await using agent = startAgent(story, s3);
-      await agent.says("alarm", /failed to renew the object locks in the repository/);
+      await agent.says(
+        "alarm",
+        /backups in the repository will lose deletion protection.*(?:failed to renew|not renewed)/,
+      );
       await agent.says("verification", /no errors found/);
       for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
       assert.match(

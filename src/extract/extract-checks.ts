@@ -193,8 +193,8 @@ function contentNotes({ facts, created, now }: ExtractSource, config: StreamConf
   const until = facts.lastTime === null ? 0 : Date.parse(facts.lastTime) + window / 1e6;
   if (facts.largestGap > hugeGap && until > now) {
     notes.push(
-      `the stream has a gap of ${facts.largestGap} sequence numbers, which the server will scan on startup. ` +
-        `Start the server after ${timeText(new Date(until).toISOString())}`,
+      `the stream has a gap of ${facts.largestGap} sequence numbers, which will slow down server startup until the duplicate window has passed. ` +
+        `Start the server after ${timeText(new Date(until).toISOString())} to avoid scanning the gap`,
     );
   }
   return notes;

@@ -8,7 +8,7 @@ import type { Store } from "./store/store.ts";
 export const notEncrypted = ({ address }: Pick<Store, "address">): RelightError =>
   new RelightError(
     "NOT_ENCRYPTED",
-    `refusing to write to unencrypted repository ${address}, because a password or key was specified`,
+    `a password or key was specified, but repository ${address} is not encrypted; refusing to write unencrypted data`,
     {
       context: { repository: address },
     },

@@ -217,5 +217,5 @@ async function seenUntil(repository: Repository, record: StreamRecord): Promise<
 function clockWarning(record: StreamRecord): string {
   const ms = aheadMsOf(record);
   const how = `${spanText(Math.abs(ms))} ${ms > 0 ? "behind" : "ahead of"}`;
-  return `the server's clock was ${how} the storage clock during the backup of ${timeText(record.takenAt)}. The specified time is interpreted as server time`;
+  return `the NATS server's clock was ${how} the storage clock during the backup at ${timeText(record.takenAt)}. The requested point in time uses the NATS server's clock`;
 }

@@ -62,7 +62,7 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
       await eventually(async () => assert.ok((await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work")).push_bound));
     }
     const { stdout, stderr } = await story.restore(3, "--yes", "--if-exists", "merge", "--parallel", "1");
-    assert.equal(stderr.match(/the stream is back online\. Relight is waiting/g)?.length, 2, stderr);
+    assert.equal(stderr.match(/the stream is back online\. Waiting/g)?.length, 2, stderr);
     assert.match(stdout, /no client resumed reading from consumer "work"/);
   });
 

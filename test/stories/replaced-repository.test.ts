@@ -19,7 +19,7 @@ describe("a repository that is not encrypted, although a key is given", () => {
     for (const words of ["backup", "backup --follow", "backup --dry-run", "check"]) {
       assert.match(
         await shared.ends(12, place, `${words} --password-file ${key}`),
-        /unencrypted repository .* key was specified/,
+        /key was specified, but repository .* is not encrypted; refusing to write/,
       );
     }
     await shared.ends(12, undefined, `import ${shared.directory} --password-file ${key}`);
@@ -44,7 +44,7 @@ describe("a repository that is not encrypted, although a key is given", () => {
       "listen: 127.0.0.1:0",
     ];
     await using agent = new AgentProcess(shared.directory, join(shared.directory, "agent.yaml"), settings);
-    await agent.says("alarm", /cannot start backups.*unencrypted repository/);
+    await agent.says("alarm", /cannot start backups.*repository .* is not encrypted/);
     const variables = { RELIGHT_CONFIG: join(shared.directory, "agent.yaml"), RELIGHT_PASSWORD: "pw" };
     assert.equal((await startRelight(shared.directory, ["backup"], undefined, variables).ended).code, 12);
     assert.deepEqual(await readdir(join(shared.address, "packs")).catch(() => []), []);
@@ -62,7 +62,7 @@ describe("a repository that is not encrypted, although a key is given", () => {
       startRelight(shared.directory, words, undefined, { RELIGHT_PASSWORD: "pw" });
     const backup = await withKey("backup", "-r", shared.address, "-s", place.url).ended;
     assert.equal(backup.code, 0);
-    assert.match(backup.stderr, /unencrypted repository .* key was specified/);
+    assert.match(backup.stderr, /key was specified, but repository .* is not encrypted; refusing to write/);
     const file = join(shared.directory, "agent.yaml");
     await writeFile(file, `server: ${place.url}\nrepository: ${shared.address}\ndrill: false\nlisten: 127.0.0.1:0\n`);
     const agent = withKey("agent", "--config", file);

@@ -127,7 +127,7 @@ function parseSubset(text: string): DataSubset {
 
 function parseNodes(text: string): number {
   if (/^[3-6]$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Expected 3 or 5, or 4 or 6 to include a spare server.");
+  throw new InvalidArgumentError("Expected a number from 3 to 6. With 4 or 6, one server is a spare.");
 }
 
 /** A bare --lost would take the next flag, such as --dry-run, for its value. */

@@ -12,7 +12,7 @@ export function adviceLines(advice: Advice, { isCompact = false } = {}): readonl
     ...lossLines(advice, isCompact),
     "Next steps:",
     ...steps.flatMap((step, index) => stepLines(`${index + 1}.`, step)),
-    ...(work === null || isCompact ? [] : [`      This will ${work}.`]),
+    ...(work === null || isCompact ? [] : [`      Running this command will ${work}.`]),
     ...(otherwise === null ? [] : stepLines("Or", otherwise)),
   ];
 }

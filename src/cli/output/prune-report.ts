@@ -34,5 +34,5 @@ function trimLines({ freed, pending, locked, deferred, writtenBytes }: TrimResul
   if (lines.length === 0) return [];
   if (writtenBytes > 0) lines.push(`  Repacked data: ${formatBytes(writtenBytes)}`);
   if (deferred.packs > 0) lines.push(`   hint: Run prune again, or raise ${Flag.maxRepackSize}.`);
-  return ["Unused data in shared packs:", ...lines];
+  return ["Unused data in partly used packs:", ...lines];
 }

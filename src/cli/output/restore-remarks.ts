@@ -37,7 +37,7 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "idle-consumer": `idle consumers will be deleted and will lose their positions (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
   "max-age": `max_age will delete messages immediately. Pass ${Flag.liftMaxAge} to keep them`,
   "message-ttl": "messages with an expired per-message TTL will be dropped",
-  "ordered-consumers": "restart ordered consumers and watchers, or they will skip new messages",
+  "ordered-consumers": "restart ordered consumers and watchers after the restore, or they will skip new messages",
   redeliveries: "consumers may receive duplicate messages",
   "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. Use ${Flag.ifExists} merge to keep them`,
   "work-queue": "work queues will also deliver jobs that were completed after the backup",

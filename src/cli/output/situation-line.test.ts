@@ -61,7 +61,10 @@ describe("the situation in one line", () => {
   });
 
   it("names what is lost without a backup, with an old one, and after --allow-loss", () => {
-    assert.match(lineOf(lost) ?? "", /APP\/ONE cannot be recovered without a backup or the original disks\.$/);
+    assert.match(
+      lineOf(lost) ?? "",
+      /APP\/ONE cannot be recovered without a backup or the original disks\. Recovery requires an operator decision \(see below\)\.$/,
+    );
     const words = { gone: ["n3"], released: ["APP/ONE"] };
     assert.match(lineOf({ ...lost, words }) ?? "", /You accepted the permanent loss of APP\/ONE\.$/);
     assert.match(

@@ -35,7 +35,9 @@ export function situationLine({
   const lack = missing.length > 0 ? `Messages are missing from ${shortNameList(missing, 3)}` : null;
   if (plan.steps.length === 0) return readableTimes(`${problem ?? lack ?? healthyText(status)}.`);
   const view = bareView(clusterState, plan.plannedAt, ledger);
-  const parts = [problem, actionText(plan, applied), lossText(plan, view, missing)];
+  const action = actionText(plan, applied);
+  const loss = lossText(plan, view, missing);
+  const parts = plan.outlook === "blocked" ? [problem, loss, action] : [problem, action, loss];
   return readableTimes(parts.flatMap((part) => (part === null ? [] : [`${part}.`])).join(" "));
 }
 

@@ -94,7 +94,7 @@ describe("the wait for a cluster that is losing something", () => {
     assert.deepEqual(whatChanged(before, now), [
       "n1 stopped responding",
       "the meta leader changed from n1 to n2",
-      "streams that lost their leader: APP/A, APP/B, APP/C and 1 more",
+      "APP/A, APP/B, APP/C and 1 more became leaderless",
     ]);
     assert.deepEqual(whatChanged(before, before), []);
     assert.deepEqual(whatChanged(before, withMeta(before, { leader: null })), ["the meta group lost its leader (n1)"]);

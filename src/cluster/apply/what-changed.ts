@@ -31,7 +31,7 @@ export function whatChanged(before: Probe, now: Probe): readonly string[] {
   const leaderless = lostLeaders(before, now);
   if (leaderless.length > 0) {
     const more = leaderless.length > shown ? ` and ${leaderless.length - shown} more` : "";
-    changes.push(`streams that lost their leader: ${leaderless.slice(0, shown).join(", ")}${more}`);
+    changes.push(`${leaderless.slice(0, shown).join(", ")}${more} became leaderless`);
   }
   return changes;
 }

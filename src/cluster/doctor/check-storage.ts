@@ -25,7 +25,7 @@ export const checkStorage: Check = {
     );
     return [
       ...finding("D12", "critical", {
-        title: "JetStream is disabled on members of the meta group.",
+        title: "JetStream is disabled on some servers that still belong to the meta group.",
         evidence: off.map(({ name }) => name),
         hint:
           "Check the server log for the cause (full disk, write error or peer removal). Fix it and restart the " +

@@ -97,7 +97,7 @@ describe("what the doctor does not report, and does not check", () => {
     const why = (id: string): string => skipped.find((check) => check.id === id)?.why ?? "";
     assert.match(why("D3"), /system account/);
     assert.match(why("D2"), /--backups/);
-    assert.match(why("D10"), /from an earlier run, and cannot run with --no-ledger/);
+    assert.match(why("D10"), /saved by an earlier run; disabled by --no-ledger/);
     assert.match(why("D11"), /--deep/);
   });
 });

@@ -78,7 +78,7 @@ export function examine(
 const reasons: Readonly<Record<Need, string>> = {
   "system-account": "requires system account credentials",
   "two-looks": "requires two probes",
-  ledger: `requires a cluster ledger from an earlier run, and cannot run with ${Flag.noLedger}`,
+  ledger: `requires stream state saved by an earlier run; disabled by ${Flag.noLedger}`,
   backups: `requires ${Flag.backups} <dir>`,
   content: `requires ${Flag.deep}`,
   monitoring: "the servers did not report their monitoring ports",

@@ -23,7 +23,7 @@ export function discardStep(
     kind: "delete-stub",
     id: key,
     target: { account, stream: name },
-    why: `${why}. The data loss was accepted, and the stream must be deleted before it can be recreated`,
+    why: `${why}. You accepted this data loss. Deleting the stream allows it to be recreated`,
     risk: "irreversible: a server that rejoins with the old disk will delete its copy of the stream",
     precondition: [oneMetaLeader, condition("stub-empty", `no running server has a replica of ${key}`)],
     after,

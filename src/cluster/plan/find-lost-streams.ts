@@ -130,8 +130,8 @@ export function findLostStreams(view: View): readonly LostStream[] {
 
 const writtenSince = (key: string): Blocker => ({
   code: "written-since",
-  text: `${key} has received new messages since the data loss`,
-  hint: `To merge the new messages with the backup, pass ${shellCommand`--restore ${key}`} or ${Flag.ifExists} merge.`,
+  text: `${key} lost data and then received new messages`,
+  hint: `To restore the backup and keep the new messages, pass either ${shellCommand`--restore ${key}`} or ${Flag.ifExists} merge.`,
 });
 
 /**

@@ -113,6 +113,7 @@ export class LocalServer implements AsyncDisposable {
     if (failure === undefined) return;
     throw new RelightError("SERVER_START_FAILED", `nats-server ${this.version} did not become ready: ${failure}`, {
       context: { binary: this.binary, log: this.logPath },
+      hint: "Check the server log in the error message for the cause.",
     });
   }
 
@@ -209,6 +210,9 @@ async function checkBinary(binary: string): Promise<{ readonly path: string; rea
     return { path: binary, version: await serverVersionOf(binary) };
   } catch (error) {
     const { message } = error as Error;
-    throw new RelightError("SERVER_START_FAILED", `failed to run ${binary}: ${message}`, { cause: error });
+    throw new RelightError("SERVER_START_FAILED", `failed to run ${binary}: ${message}`, {
+      cause: error,
+      hint: "Check that the file is a nats-server executable for this platform.",
+    });
   }
 }

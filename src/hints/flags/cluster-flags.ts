@@ -108,7 +108,7 @@ export const clusterFlags = {
     value: "<n>",
     type: "nodes",
     default: "3",
-    help: "number of servers: 3 or 5, or 4 or 6 to include a spare server",
+    help: "number of servers, 3 to 6; with 4 or 6, one is a spare",
   },
   keep: { name: "--keep", help: "keep the backup, audit log, server data and server logs after the drill" },
   maxSpace: {

@@ -50,7 +50,7 @@ export const repositoryFlags = {
     name: "--as-of",
     value: "<time>",
     type: "time",
-    help: "read a versioned bucket as it was at this time, e.g. before it was emptied",
+    help: "read the repository as of this time, e.g. before its deletion (requires versioned object storage)",
   },
   siteOrItsServers: {
     name: "--site",
@@ -73,7 +73,7 @@ export const repositoryFlags = {
     releasedName: "--subset",
     value: "<percent|n/t>",
     type: "subset",
-    help: "read a random subset of the data, e.g. 5%",
+    help: "read a data subset, e.g. 5% (random) or 1/5 (first fifth)",
   },
   againstLive: {
     name: "--against-live",

@@ -24,7 +24,7 @@ export const restoreFlags = {
   append: { name: "--append", help: "append the lost messages to the end of the stream; deletes nothing" },
   noAppend: {
     name: "--no-append",
-    help: "rebuild the stream instead of appending, even if a work queue's messages must be renumbered",
+    help: "rebuild the stream instead of appending (may renumber work queue messages)",
   },
   keepOrder: {
     name: "--keep-order",
@@ -80,7 +80,7 @@ export const restoreFlags = {
   },
   safetySnapshot: {
     name: "--safety-snapshot",
-    help: "save the safety backup in the repository, protected from deletion, instead of in a directory",
+    help: "save the safety backup as a deletion-protected snapshot instead of a directory",
   },
   lost: {
     name: "--lost",

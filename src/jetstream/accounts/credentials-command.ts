@@ -34,7 +34,12 @@ export async function runCredentialsCommand(
     return { kind: "jwt", jwt: sourced(jwt), seed: seed === undefined ? undefined : sourced(seed) };
   if (seed !== undefined) return { kind: "nkey", file: sourced(`data:;base64,${btoa(seed)}`) };
   const { user, password } = jsonIn<{ user?: unknown; password?: unknown } | null>(output) ?? {};
-  if (typeof user !== "string" || typeof password !== "string") throw commandFailed("did not print any credentials");
+  if (typeof user !== "string" || typeof password !== "string") {
+    throw commandFailed(
+      "did not print any credentials",
+      'Make sure that the command prints a credentials file, a user seed, or {"user": "...", "password": "..."}.',
+    );
+  }
   return { kind: "user", user: sourced(user), password: sourced(password) };
 }
 
@@ -42,7 +47,10 @@ function outputOf(context: Context, command: string, { id, name, purpose }: Cred
   const isWindows = process.platform === "win32";
   // cmd.exe puts a variable into its text before it reads that.
   if (isWindows && /["\r\n]/.test(id + name))
-    throw commandFailed("does not support account names that contain quotes on Windows");
+    throw commandFailed(
+      "does not support account names that contain quotes on Windows",
+      "Specify credentials for this account directly.",
+    );
   const account = isWindows ? '"%RELIGHT_ACCOUNT%"' : '"$1"';
   const line = /\$\{?[1@]|RELIGHT_ACCOUNT/.test(command) ? command : `${command} ${account}`;
   const env = { ...process.env, RELIGHT_ACCOUNT: id, RELIGHT_ACCOUNT_NAME: name, RELIGHT_PURPOSE: purpose };
@@ -64,7 +72,9 @@ function outputOf(context: Context, command: string, { id, name, purpose }: Cred
       if (printed[pipe].length > mostBytes) giveUp("printed more than 1 MiB");
     });
   }
-  child.on("error", (error) => reject(commandFailed(`failed to start: ${error.message}`)));
+  child.on("error", (error) =>
+    reject(commandFailed(`failed to start: ${error.message}`, "Check that this host or container can start a shell.")),
+  );
   child.on("close", (code, signal) => {
     if (code === 0) return resolve(printed.stdout);
     const said = withoutTokens(printed.stderr.trim().split("\n").at(-1) ?? "", command).slice(0, 200);
@@ -89,7 +99,7 @@ function withoutTokens(said: string, command: string): string {
     .reduce((text, word) => text.replaceAll(word, "..."), said.replace(/[\w.+/=-]{58,}/g, "..."));
 }
 
-export const commandFailed = (why: string): RelightError =>
-  new RelightError("CREDENTIALS_INVALID", `the credentials command ${why}`, {
-    hint: 'Make sure that the command prints a credentials file, a user seed, or {"user": "...", "password": "..."}.',
-  });
+export const commandFailed = (
+  why: string,
+  hint = "Run the command manually, as the same user, and check its output.",
+): RelightError => new RelightError("CREDENTIALS_INVALID", `the credentials command ${why}`, { hint });

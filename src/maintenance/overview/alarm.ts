@@ -1,4 +1,4 @@
-import type { RelightError } from "../../errors.ts";
+import { catalogue, type RelightError } from "../../errors.ts";
 import type { AuditEvidence, LossKind } from "../../repository/snapshots/loss-record.ts";
 
 export type AlarmKind =
@@ -131,7 +131,9 @@ type Words = Pick<Alarm, "text" | "cause" | "hint">;
 export function causedBy(wrong: string, { text, hint }: Failure): Words {
   // An unexpected error has its stack below, which the log shows.
   const [cause = ""] = text.split(/\n +at /);
-  return { text: `${wrong}. Cause: ${cause}`, cause, hint };
+  // The default timeout hint is about retrying a command, which does not apply to an alarm.
+  const alarmHint = hint === catalogue.TIMEOUT.hint ? "Check that the NATS servers are healthy and reachable." : hint;
+  return { text: `${wrong}. Cause: ${cause}`, cause, hint: alarmHint };
 }
 
 /** Tells the end of an alarm. Its cause is left out, which would read like new trouble. */

@@ -81,7 +81,7 @@ function lockAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
     ),
   ];
   return failures.flatMap(([place, failure]): readonly Alarm[] => {
-    const text = `failed to renew the object locks in ${place}, so backups can be deleted once the locks expire`;
+    const text = `backups in ${place} will lose deletion protection when their object locks expire`;
     return failure ? [{ id: `no-locks ${place}`, kind: "no-locks", ...general, ...causedBy(text, failure) }] : [];
   });
 }

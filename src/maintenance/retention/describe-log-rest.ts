@@ -3,16 +3,16 @@ import type { LogTrimResult } from "../../repository/retention/trim-log.ts";
 import { shortNameList } from "../../text/text.ts";
 
 const explanations: Readonly<Record<LeftReason, string>> = {
-  limit: "This run reached its rewrite limit. The next run will continue removing them",
+  limit: "Cleanup is limited per run and will continue on the next run",
   locked: "The storage backend denied the deletion",
-  "write-only key": "A write-only key cannot remove them",
-  recent: "They will be removed after the next backup",
-  unreadable: "A log object is damaged",
+  "write-only key": "A write-only key cannot delete this data",
+  recent: "It will be deleted after the next backup",
+  unreadable: "An object in the continuous backup log is damaged",
 };
 
 /** One sentence for each reason why expired changes are still in the log. Pure. */
 export const describeLogRest = ({ left }: LogTrimResult): readonly string[] =>
   left.map(({ reason, streams }) => {
     const ofStreams = streams.length > 0 ? ` for ${shortNameList(streams, 2)}` : "";
-    return `the continuous backup log still contains expired changes${ofStreams}. ${explanations[reason]}`;
+    return `expired continuous backup data${ofStreams} has not been deleted yet. ${explanations[reason]}`;
   });

@@ -58,7 +58,7 @@ export function withSurroundings(
   const liveLast = live.existing?.state.last_seq ?? 0;
   const restart: Remark = {
     code: "ordered-consumers",
-    text: `restart ordered consumers and watchers, or they will skip new messages up to sequence ${liveLast}`,
+    text: `restart ordered consumers and watchers after the restore. The stream's sequence is rolled back, so they would otherwise skip new messages up to sequence ${liveLast}`,
     detail: `up to sequence ${liveLast}`,
   };
   const isReadAhead = action === "replace" && liveLast > expected.streamLastSequence && live.hasOrdered;

@@ -76,7 +76,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   if (outcome.arrived > 0) {
     const before = plan.expected.streamLastSequence;
     const writers = await whoWrites(api, info, before);
-    const note = `${countText(outcome.arrived, "message")} arrived after the restore (last sequence ${before} → ${info.state.last_seq}), from ${writers}`;
+    const note = `${countText(outcome.arrived, "message")} arrived after the restore (last sequence ${before} → ${info.state.last_seq}). Written by ${writers}`;
     outcome = { ...outcome, notes: [...outcome.notes, note], arrivedNote: note };
   }
   // A 2.15 snapshot may have consumers of Relight itself. If this fails, the server deletes them later.

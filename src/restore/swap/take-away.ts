@@ -33,7 +33,7 @@ export async function takeCopyAway(context: Context, job: SwapJob, leaving: Leav
     const { code, message, hint } = asRelightError(error);
     throw new RelightError(
       code,
-      `failed to take downstream stream "${leaving.live.config.name}" offline while its origin is rebuilt: ${message}`,
+      `failed to temporarily remove downstream stream "${leaving.live.config.name}" before rebuilding its origin stream: ${message}`,
       {
         cause: error,
         hint,

@@ -215,8 +215,8 @@ export class Workers {
       waitsFor: async () => {
         await quickOnes;
         if (awaited().length === 0 || leftMs() <= 0) return undefined;
-        const what = `waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${consumerNames(awaited())} to resume`;
-        return `the stream is back online. Relight is ${what} (safe to interrupt)`;
+        const what = `Waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${consumerNames(awaited())} to resume`;
+        return `the stream is back online. ${what}. It is safe to interrupt this wait`;
       },
       stop: () => {
         isStopped = true;

@@ -114,7 +114,8 @@ async function signsOfLocks(
 
 const spareKey = (bucket: RemoteBucket): string => bucket.at(`check-${randomBytes(8).toString("hex")}`).key;
 
-const inTime = (hint: string): string => `${hint} Then renew the locks before they expire: relight prune`;
+const inTime = (hint: string): string =>
+  `${hint} Locks are renewed during pruning. Before they expire, run: relight prune`;
 
 const notRenewed = (
   { address }: RemoteBucket,

@@ -145,7 +145,7 @@ const readOfPlan = (repository: Repository, name: string): Promise<unknown> =>
     if (!isDamage(cause)) throw cause;
     throw new RelightError("REPOSITORY_DAMAGED", `failed to read the restore plan: ${cause.message}`, {
       cause,
-      hint: `Backups are not affected. Rerun all shards with a new ${Flag.restoreId} and ${Flag.ifExists} merge.`,
+      hint: `Backups are not affected. To create a new plan, rerun the restore on every shard with ${Flag.ifExists} merge and a new ${Flag.restoreId}.`,
     });
   });
 
