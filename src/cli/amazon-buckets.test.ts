@@ -202,14 +202,11 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       write("old");
       Object.assign(process.env, { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "dr" });
       await using agent = startAgent(story, s3);
-      await agent.says(
-        "alarm",
-        /backups in the repository will lose deletion protection.*(?:failed to renew|not renewed)/,
-      );
+      await agent.says("alarm", /backups in the repository will lose deletion protection.*failed to renew/);
       await agent.says("verification", /no errors found/);
       for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
       assert.match(
-        (await agent.says("alarm", /a restore must retrieve from archive storage/)).hint ?? "",
+        (await agent.says("alarm", /are in archive storage and must be thawed/)).hint ?? "",
         /relight thaw --repository s3:/,
       );
       // The old key still works, so only the signal makes the agent read the file.

@@ -62,7 +62,7 @@ describe("a repository that is not encrypted, although a key is given", () => {
       startRelight(shared.directory, words, undefined, { RELIGHT_PASSWORD: "pw" });
     const backup = await withKey("backup", "-r", shared.address, "-s", place.url).ended;
     assert.equal(backup.code, 0);
-    assert.match(backup.stderr, /key was specified, but repository .* is not encrypted; refusing to write/);
+    assert.match(backup.stderr, /warning: a password or key was specified, but .* is not encrypted/);
     const file = join(shared.directory, "agent.yaml");
     await writeFile(file, `server: ${place.url}\nrepository: ${shared.address}\ndrill: false\nlisten: 127.0.0.1:0\n`);
     const agent = withKey("agent", "--config", file);
