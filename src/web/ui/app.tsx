@@ -13,7 +13,7 @@ import { backgroundTicks, changes, listen } from "./live.ts";
 import { Overview } from "./overview/overview.tsx";
 import { PageHeader, type SiteStatus } from "./page-header.tsx";
 import { Pending, stateNames } from "./parts/mark.tsx";
-import { Problems } from "./parts/problems.tsx";
+import { Problems } from "./parts/problem-table.tsx";
 import { place, scrollBack } from "./place.ts";
 import { SettingsPage } from "./settings/settings-page.tsx";
 import { SignIn } from "./sign-in.tsx";

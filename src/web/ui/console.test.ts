@@ -89,6 +89,12 @@ it("the operations console", async (t) => {
     await page.getByRole("button", { name: "Next", disabled: true }).waitFor();
   });
 
+  await t.test("offers a backup if the selected time is after the latest one", async () => {
+    await open({ ...stream, hash: `${stream.hash}?at=${new Date().toISOString()}`, act: openModeStep });
+    await page.getByText("run a backup first").waitFor();
+    assert.ok(await button("Back up now").isEnabled());
+  });
+
   await t.test("plans an undo again when an option changes", async () => {
     await open(views.undo as View);
     await page.getByLabel("--keep-order").check();

@@ -38,7 +38,9 @@ function outcome(text: string, problems: readonly (string | false | undefined)[]
 export const unreadableOutcome: Outcome = { result: "unknown", text: "The record cannot be read", errors: [] };
 
 export function backupOutcome(snapshot: Snapshot): Outcome {
-  const { streams, addedBytes, notes } = backupRow(snapshot);
+  const { addedBytes, notes } = backupRow(snapshot);
+  // A snapshot also carries over the entries of streams that its run did not read.
+  const streams = snapshot.streams.filter(({ takenAt }) => takenAt >= snapshot.started).length;
   const subject = isSafetySnapshot(snapshot) ? "Safety backup before a restore" : countText(streams, "stream");
   const hasFailure = snapshot.unexpected.some(({ code }) => code === "failed");
   const completed = notes.length > 0 ? "warning" : "ok";

@@ -77,7 +77,7 @@ describe("a restore on the page", () => {
       JSON.stringify(inBackup),
     );
 
-    const [first, second] = ["Restore ORDERS as ORDERS_COPY", "Restore ORDERS"];
+    const [first, second] = ["Restore ORDERS as ORDERS_COPY", "Restore ORDERS (replace)"];
     // The end is written down a moment after the page shows it.
     await eventually(async () => {
       const changes = (await listChanges(repository)).map(({ user, what, state }) => `${user}: ${what}: ${state}`);

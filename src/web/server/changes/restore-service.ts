@@ -48,6 +48,8 @@ interface Request extends RestoreRequest {
   readonly consumer?: string | undefined;
   /** The streams are those that this incident has in their account. */
   readonly incident?: string | undefined;
+  /** The incident's other accounts, which this request does not restore. */
+  readonly remainingAccounts?: readonly string[] | undefined;
 }
 
 /** A plan that can still be ordered. */
@@ -93,8 +95,9 @@ export class RestoreService implements AsyncDisposable {
     const lost = await lostStreams(this.#repository, incident);
     const [[account, keys] = ["", []], ...later] = Map.groupBy(lost, (key) => key.slice(0, key.lastIndexOf("/")));
     const [stream = "", ...others] = keys.map((key) => key.slice(account.length + 1));
+    const remainingAccounts = later.map(([name]) => name);
     const plan = await this.plan(
-      { account, stream, others, incident, at: null, as: null, replace: false, merge: true },
+      { account, stream, others, incident, remainingAccounts, at: null, as: null, replace: false, merge: true },
       signal,
     );
     const rest = `This plan covers only account ${account}. The incident affects ${countText(later.length, "more account")}, so repeat the undo for each. Alternatively, the command in the alarm restores all accounts, origin streams first.`;
@@ -112,17 +115,11 @@ export class RestoreService implements AsyncDisposable {
     const { request, document } = open;
     if (confirm !== document.confirm) throw new RelightError("USAGE", `type "${document.confirm}" to confirm`);
     this.#open = undefined;
-    const undo = request.consumer
-      ? `Reset consumer "${request.consumer}" on`
-      : request.at
-        ? "Revert"
-        : "Undo data loss in";
-    const what = request.isUndo ? undo : request.merge ? "Merge into" : "Restore";
     const order: JobOrder = {
       user,
       steps: open.steps,
       command: document.command,
-      what: `${what} ${shortNameList(namesOf(request))}${request.as ? ` as ${request.as}` : ""}`,
+      what: jobTitle(request),
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
     try {
@@ -197,12 +194,17 @@ export class RestoreService implements AsyncDisposable {
     { request, document, chosen }: OpenPlan,
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
-    const { account } = request;
+    const { account, remainingAccounts = [] } = request;
     await using session = await this.#servers.openAccount(account, signal);
     const typed = [...(await this.#repositoryOptions()), ...this.#servers.connectionOptions({ account })];
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
       anew ? document.command : shellCommand`relight ${restoreWords(from, true)} --if-exists ${ifExists} ${{ typed }}`;
     const notes: string[] = [];
+    if (remainingAccounts.length > 0) {
+      notes.push(
+        `Action required: this result covers only account ${account}. To restore ${shortNameList(remainingAccounts)}, click Undo on the Overview again.`,
+      );
+    }
     job.show({ target: document.target });
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
@@ -282,6 +284,17 @@ export class RestoreService implements AsyncDisposable {
     const ifExists = ifExistsOf(request);
     return shellCommand`relight restore latest ${keysOf(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
+}
+
+/** The title is also the audit record, so it names the account unless that is a server's only one. */
+function jobTitle(request: Request): string {
+  const { account, as } = request;
+  const hasNamedAccount = account !== "" && account !== "$G";
+  const streams = shortNameList(hasNamedAccount ? keysOf(request) : namesOf(request));
+  if (request.consumer) return `Reset consumer "${request.consumer}" on ${streams}`;
+  if (request.isUndo) return `${request.at ? "Revert" : "Undo data loss in"} ${streams}`;
+  if (request.merge) return `Merge into ${streams}`;
+  return `Restore ${streams}${as ? ` as ${as}` : ""}${request.replace ? " (replace)" : ""}`;
 }
 
 function optionFlags({ append, keepOrder, tail }: Request): readonly string[] {

@@ -1,10 +1,10 @@
 import { formatBytes, groupDigits } from "../../../text/text.ts";
 import type { AgentDocument, BackupRow, BackupsDocument } from "../../server/api.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
+import { NextBackup } from "../parts/next-backup.tsx";
 import { linkTo, place } from "../place.ts";
 import { sentence } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
-import { NextBackup } from "./next-backup.tsx";
 
 export function BackupList() {
   const before = place.value.query.get("before");

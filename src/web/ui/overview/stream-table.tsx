@@ -48,7 +48,7 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
             value={choice.account ?? ""}
             onChange={({ currentTarget: { value } }) => choose({ account: value || null })}
           >
-            <option value="">All {groupDigits(accounts.length)} accounts</option>
+            <option value="">All accounts</option>
             {accounts.map(([account, name]) => (
               <option key={account} value={account}>
                 {name}

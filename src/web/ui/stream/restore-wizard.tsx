@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
 import type { RestorePlanDocument, RestoreRequest, StreamDocument, UndoRequest } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
+import { NextBackup } from "../parts/next-backup.tsx";
 import { choose } from "../place.ts";
 import { ask } from "../server.ts";
 import { useAction } from "../use-document.ts";
@@ -143,6 +144,15 @@ function ModeAndPlan({ stream, at, mayRestore, onBack }: Props & { readonly onBa
         Point in time: <Time at={time} isFull />
         {at === null && " (latest backup)"}
       </p>
+      {time > row.safeUntil && row.vanishedAt === null && (
+        <div class="note late">
+          <p>
+            The latest backup is from <Time at={row.safeUntil} />. To include the messages published between then and
+            the selected time, run a backup first.
+          </p>
+          <NextBackup />
+        </div>
+      )}
       <form
         onSubmit={(event) => {
           event.preventDefault();

@@ -3,7 +3,7 @@ import { dayWords } from "../../../time/duration.ts";
 import type { AlarmRow, StreamDocument } from "../../server/api.ts";
 import { problemsOf } from "../../server/documents/problems.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
-import { Problems } from "../parts/problems.tsx";
+import { Problems } from "../parts/problem-table.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { AtRisk, Target } from "../parts/target.tsx";
 import { choose, place } from "../place.ts";

@@ -1,10 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
 import type { AgentDocument } from "../../server/api.ts";
 import { changes } from "../live.ts";
-import { Time, TroubleNote } from "../parts/mark.tsx";
 import { linkTo, place } from "../place.ts";
 import { ask } from "../server.ts";
 import { useAction, useDocument } from "../use-document.ts";
+import { Time, TroubleNote } from "./mark.tsx";
 
 const lookEveryMs = 1_500;
 
