@@ -9,7 +9,7 @@ import { type KnownStreams, listReachableStreams, type ReachableStreams } from "
 import type { Session } from "../jetstream/session.ts";
 import { inShard, type Shard } from "../repository/snapshots/shard.ts";
 import type { Context } from "../system/context.ts";
-import { systemOnDemandOf, userOf } from "./agent-logins.ts";
+import { configuredSystemLogin, userOf } from "./agent-logins.ts";
 import type { Connections } from "./configuration/site.ts";
 
 /** An account that the agent backs up. */
@@ -45,7 +45,7 @@ export class AgentAccounts implements AsyncDisposable {
   /** With `all accounts` there is none until {@link follow} is called. */
   constructor({ accounts, site }: Connections) {
     const users = site?.allAccounts ? [] : accounts.map(userOf);
-    this.#access = new GivenUsers({ users, systemOnDemand: systemOnDemandOf({ site }) });
+    this.#access = new GivenUsers({ users, systemOnDemand: configuredSystemLogin({ site }) });
     this.all = users.map(({ label }) => ({ label, name: null }));
   }
 

@@ -22,5 +22,5 @@ export function agentLogins({ accounts, site }: Connections, { asSite = site?.al
 }
 
 /** The system user of the configuration file, for `Logins.systemOnDemand`. */
-export const systemOnDemandOf = ({ site }: Pick<Connections, "site">): Logins["systemOnDemand"] =>
+export const configuredSystemLogin = ({ site }: Pick<Connections, "site">): Logins["systemOnDemand"] =>
   site && (() => resolveSite(site).system);

@@ -39,20 +39,24 @@ function placeWords(settings: AgentSettings): readonly string[] {
 }
 
 /** The flags that lead `relight cluster` to the agent's repository and to all its accounts. Pure. */
-export function clusterWords(settings: AgentSettings): readonly string[] {
-  return [...(settings.site?.allAccounts ? [Flag.allAccounts] : []), ...placeWords(settings), ...siteWords(settings)];
+export function agentClusterArgs(settings: AgentSettings): readonly string[] {
+  return [
+    ...(settings.site?.allAccounts ? [Flag.allAccounts] : []),
+    ...placeWords(settings),
+    ...agentSiteArgs(settings),
+  ];
 }
 
 /** The flags of `relight cluster verify` for one account. The repair steps repeat them, so they omit other accounts. Pure. */
-export function accountWords(settings: AgentSettings, facts: RepositoryFacts, account: string): readonly string[] {
-  if (settings.site?.allAccounts) return [Flag.allAccounts, ...siteWords(settings)];
+export function agentAccountArgs(settings: AgentSettings, facts: RepositoryFacts, account: string): readonly string[] {
+  if (settings.site?.allAccounts) return [Flag.allAccounts, ...agentSiteArgs(settings)];
   const { connection } = accountSettings(settings, facts, account) ?? {};
-  if (connection === undefined) return siteWords(settings);
+  if (connection === undefined) return agentSiteArgs(settings);
   return [...wordsFor(settings, connection), ...furtherWords({ ...settings, accounts: [] })];
 }
 
 /** The flags for all users that the file names, and for its ways into further accounts. Pure. */
-export const siteWords = (settings: AgentSettings): readonly string[] => [
+export const agentSiteArgs = (settings: AgentSettings): readonly string[] => [
   ...firstWords(settings),
   ...furtherWords(settings),
 ];

@@ -18,7 +18,7 @@ import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../repository/snapshots/shard.ts";
 import type { AccountProbe, AgentAccount, AgentAccounts } from "./agent-accounts.ts";
 import type { AgentContext, JobContext } from "./job-context.ts";
-import { type RoundSite, selectionOf, sourceOf } from "./site-round.ts";
+import { buildSiteSource, type RoundSite, selectSiteStreams } from "./site-round.ts";
 
 export interface BackupRound extends AgentContext, Pick<JobContext, "confirmSite"> {
   readonly accounts: AgentAccounts;
@@ -99,7 +99,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const serverIds = serverIdsOf(sessions);
   // The system account's server is the one that the snapshot names.
   const confirmSite = (): Promise<void> =>
-    round.confirmSite((round.site && sourceOf(round.site, round.accounts, unreachable)) ?? sessions);
+    round.confirmSite((round.site && buildSiteSource(round.site, round.accounts, unreachable)) ?? sessions);
   await confirmSite();
   await round.onListed(listed, serverIds);
   const stored = new Set(facts.streams.map(keyOf));
@@ -130,10 +130,10 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const result = { obstacles, waiting, large: fresh, beginLarge };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };
   if (probes.length + unreachable.length === 0) return { ...result, backup: undefined };
-  const source = round.site && sourceOf(round.site, round.accounts, unreachable);
+  const source = round.site && buildSiteSource(round.site, round.accounts, unreachable);
   if (round.site && source) {
     const tried = new Set([...probes, ...unreachable].map(({ account }) => account));
-    const selection = selectionOf(round.site, targets, { accounts: round.accounts.all, large, tried });
+    const selection = selectSiteStreams(round.site, targets, { accounts: round.accounts.all, large, tried });
     return { ...result, backup: await backupToRepository(repository, source, { ...usual, ...selection }) };
   }
   try {

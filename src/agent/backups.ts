@@ -1,6 +1,6 @@
 import { serverIdsOf } from "../backup/follow/confirmed-servers.ts";
 import type { Beside } from "../backup/follow/follower-options.ts";
-import { showSite } from "../backup/follow/site-watch.ts";
+import { passSiteToFollower } from "../backup/follow/site-watch.ts";
 import { backupToRepository, type RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import type { KeptProgress } from "../backup/repository/kept-progress.ts";
 import { keptText } from "../backup/repository/kept-text.ts";
@@ -27,7 +27,7 @@ import { elapsedMs, sharedStreamDetails, streamDetails } from "./log-details.ts"
 import { targetsOf } from "./named-targets.ts";
 import { request } from "./notifications/request.ts";
 import type { PurgeWatch } from "./purge-watch.ts";
-import { sourceOf } from "./site-round.ts";
+import { buildSiteSource } from "./site-round.ts";
 import type { SiteWatch } from "./site-watch.ts";
 
 /** An account whose cluster is in trouble is looked at again after this time. */
@@ -133,13 +133,13 @@ export class Backups {
       await confirmSite(source, signal);
       await this.#following.prepare(serverIds);
     }
-    if (follower && "survey" in source) await showSite(source, follower, signal);
+    if (follower && "survey" in source) await passSiteToFollower(source, follower, signal);
   }
 
   get #source(): SiteSource | readonly Session[] {
     const { accounts, settings } = this.#context;
     const site = settings.site?.allAccounts ? this.#site : undefined;
-    const source = site && sourceOf(site, accounts, [], { isFresh: true });
+    const source = site && buildSiteSource(site, accounts, [], { isFresh: true });
     return source ?? accounts.connected().map(({ session }) => session);
   }
 

@@ -13,7 +13,7 @@ import { endsWithin } from "../system/ends-within.ts";
 import { timestamp } from "../system/timestamp.ts";
 import { AgentLedger } from "./agent-ledger.ts";
 import { agentLogins } from "./agent-logins.ts";
-import { clusterWords } from "./agent-whereabouts.ts";
+import { agentClusterArgs } from "./agent-whereabouts.ts";
 import { ClusterAlarms } from "./cluster-alarms.ts";
 import { clusterSight } from "./cluster-faults.ts";
 import type { JobContext } from "./job-context.ts";
@@ -37,7 +37,7 @@ export class ClusterWatch {
 
   constructor(context: WatchContext) {
     this.#context = context;
-    this.#alarms = new ClusterAlarms(clusterWords(context.settings), context);
+    this.#alarms = new ClusterAlarms(agentClusterArgs(context.settings), context);
     // A repository that cannot be read has an alarm of its own.
     this.#backups = new WatchedBackups(context, [], () => {}, context.repository);
   }

@@ -4,7 +4,7 @@ import { type FoundSite, identifySite, type SiteRequest } from "../backup/site/i
 import { asRelightError, ignoring, isRelightError, RelightError } from "../errors.ts";
 import { connectAccounts, connectSite } from "../jetstream/accounts/connect-accounts.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
-import { addressOf, shareAddress } from "../jetstream/seen-server.ts";
+import { normalizeServerAddress, shareAddress } from "../jetstream/seen-server.ts";
 import { isUnseen, type KnownSite, serversOf } from "../repository/known-site.ts";
 import type { Repository } from "../repository/repository.ts";
 import { sitesAt, sitesWithBackups, unclearSite } from "../repository/sites/pick-sites.ts";
@@ -14,12 +14,16 @@ import { ResourceStack } from "../system/resource-stack.ts";
 import { agentLogins } from "./agent-logins.ts";
 import type { Connections } from "./configuration/site.ts";
 
-/** Where the servers of the agent's file are: see `addressOf`. Empty if its contexts cannot be read. */
+/** Where the servers of the agent's file are: see `normalizeServerAddress`. Empty if its contexts cannot be read. */
 export function configuredAddresses(connections: Connections): readonly string[] {
   try {
     const { users, system } = agentLogins(connections);
     const all = [...users.map(({ settings }) => settings()), ...(system ? [system] : [])];
-    return [...new Set(all.flatMap(({ servers }) => servers.map(({ host, port }) => addressOf(`${host}:${port}`))))];
+    return [
+      ...new Set(
+        all.flatMap(({ servers }) => servers.map(({ host, port }) => normalizeServerAddress(`${host}:${port}`))),
+      ),
+    ];
   } catch (error) {
     if (isRelightError(error)) return [];
     throw error;

@@ -1,7 +1,12 @@
 import { hostname } from "node:os";
 import { ignoring } from "../errors.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
-import { type NamedStream, namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
+import {
+  formatStreamNames,
+  type NamedStream,
+  oneFileHint,
+  outsideTargets,
+} from "../maintenance/overview/uncovered-streams.ts";
 import { coverage, strictestLossMs } from "../repository/reports/targets.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { inShard } from "../repository/snapshots/shard.ts";
@@ -52,7 +57,7 @@ export class CoverageWatch {
     if (lasting.length < streams.length)
       report(
         "warning",
-        `no agent is backing up ${namesOf(streams)}: the agents have different configuration files`,
+        `no agent is backing up ${formatStreamNames(streams)}: the agents have different configuration files`,
         oneFileHint,
       );
     if (lasting.length === 0) return;

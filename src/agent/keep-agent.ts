@@ -15,7 +15,7 @@ export interface KeepRequest {
   /** The configuration's file. */
   readonly path: string;
   readonly host: AgentHost;
-  /** `keepAgent` sets this function. Call it to reload the configuration. */
+  /** `superviseAgent` sets this function. Call it to reload the configuration. */
   readonly reload: { now: () => void };
   /** Replaces the shard that the file names. */
   readonly shard?: Shard | undefined;
@@ -25,7 +25,7 @@ export interface KeepRequest {
  * Runs the agent, and starts it anew with each new configuration. A bad one is reported, and the old one stays. Throws
  * what reading the first one and `runAgent` throw.
  */
-export async function keepAgent(
+export async function superviseAgent(
   { signal, clock, end, onEvent = () => {} }: RunContext,
   { path, host, reload, shard }: KeepRequest,
 ): Promise<void> {

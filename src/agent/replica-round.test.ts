@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { VerifiedPart } from "../cluster/verify/verify-part.ts";
 import type { RaisedAlarm } from "../maintenance/overview/alarm.ts";
 import type { ReplicaCheck } from "../maintenance/overview/replicas-report.ts";
-import { doubtedStreams, inTurn, type RoundSteps, readDamageAgain, readOn } from "./replica-round.ts";
+import { continueReplicaChecks, doubtedStreams, inTurn, type RoundSteps, readDamageAgain } from "./replica-round.ts";
 
 const mebibyte = 2 ** 20;
 
@@ -45,7 +45,7 @@ class Site {
     const streams = Object.keys(this.lengths).map((stream) => ({ account: "APP", stream }));
     this.checks = inTurn(JSON.parse(JSON.stringify(this.checks)), streams, () => true);
     await readDamageAgain(this.checks, steps);
-    await readOn(this.checks, mebibytes * mebibyte, steps);
+    await continueReplicaChecks(this.checks, mebibytes * mebibyte, steps);
     return read;
   }
 }

@@ -57,7 +57,11 @@ export function doubtedStreams({ ranAt = "" }: ReplicasReport, alarms: readonly 
 }
 
 /** Reads each stream on from its position, until the budget is spent. Throws what the steps throw. */
-export async function readOn(checks: readonly ReplicaCheck[], budget: number, steps: RoundSteps): Promise<void> {
+export async function continueReplicaChecks(
+  checks: readonly ReplicaCheck[],
+  budget: number,
+  steps: RoundSteps,
+): Promise<void> {
   let left = budget;
   // The repair of a damaged stream begins with a reading of all of it.
   for (let check of checks.filter(({ damage }) => damage === undefined)) {

@@ -7,19 +7,19 @@ import { Pace } from "../cluster/verify/read-ranges.ts";
 import { verifyPart } from "../cluster/verify/verify-part.ts";
 import { asRelightError, isRelightError } from "../errors.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
-import { damageText } from "../maintenance/overview/replica-alarms.ts";
+import { replicaDamageText } from "../maintenance/overview/replica-alarms.ts";
 import type { ReplicaCheck, ReplicasReport } from "../maintenance/overview/replicas-report.ts";
 import { coverage } from "../repository/reports/targets.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { pause } from "../system/until.ts";
 import { countText, formatBytes } from "../text/text.ts";
 import { agentLogins } from "./agent-logins.ts";
-import { accountWords } from "./agent-whereabouts.ts";
+import { agentAccountArgs } from "./agent-whereabouts.ts";
 import type { ReplicaSettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
 import { elapsedMs, streamDetails } from "./log-details.ts";
 import { targetsOf } from "./named-targets.ts";
-import { doubtedStreams, inTurn, type RoundSteps, readDamageAgain, readOn } from "./replica-round.ts";
+import { continueReplicaChecks, doubtedStreams, inTurn, type RoundSteps, readDamageAgain } from "./replica-round.ts";
 import { isDue } from "./schedule.ts";
 
 /** Damage is read again this often, so that its alarm ends soon after the repair. A failed run waits as long. */
@@ -135,10 +135,10 @@ export class ReplicaWatch {
         if (news || clock.monotonic() - stored.at >= storeEveryMs) await store();
       },
       now: () => view.now.toISOString(),
-      typed: (account) => accountWords(settings, view.facts, account),
+      typed: (account) => agentAccountArgs(settings, view.facts, account),
     };
     await readDamageAgain(turns, steps);
-    if (isScheduled) await readOn([...checks.values()], this.#settings.bytes, steps);
+    if (isScheduled) await continueReplicaChecks([...checks.values()], this.#settings.bytes, steps);
     await store(isScheduled ? steps.now() : before.ranAt);
     const all = [...checks.values()];
     const damaged = all.filter(({ damage }) => damage).length;
@@ -154,7 +154,7 @@ export class ReplicaWatch {
 
 /** A line for the log, if damage has begun or ended. */
 function newsOf(before: ReplicaCheck | undefined, now: ReplicaCheck): string | undefined {
-  if (now.damage && !before?.damage) return `${keyOf(now)}: ${damageText(now.damage)}`;
+  if (now.damage && !before?.damage) return `${keyOf(now)}: ${replicaDamageText(now.damage)}`;
   return before?.damage && !now.damage
     ? `the replicas of ${keyOf(now)} match again in the previously damaged range`
     : undefined;

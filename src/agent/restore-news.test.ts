@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { noFacts } from "../maintenance/overview/facts.ts";
 import type { RestoreRecord } from "../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
-import { RestoreNews } from "./restore-news.ts";
+import { RestoreLogger } from "./restore-news.ts";
 
 const timeAt = (hour: number): string => new Date(hour * 3_600_000).toISOString();
 const restoreOf = (stream: string, hour: number): RestoreRecord =>
@@ -18,7 +18,7 @@ const restoreOf = (stream: string, hour: number): RestoreRecord =>
 
 it("tells a restore once, also if it comes back into view, and none that a backup has followed", () => {
   const lines: string[] = [];
-  const news = new RestoreNews((_kind, text) => void lines.push(text));
+  const news = new RestoreLogger((_kind, text) => void lines.push(text));
   const streams = [{ account: "APP", stream: "NEW", takenAt: timeAt(2), vanishedAt: null } as StreamEntry];
   const [old, fresh] = [restoreOf("OLD", 1), restoreOf("NEW", 3)];
   for (const restores of [[restoreOf("COPY", 3)], [fresh], [], [old, fresh]])

@@ -10,7 +10,7 @@ import { streamDetails } from "./log-details.ts";
 const mostSaid = 20;
 
 /** Writes each restore into the agent's log once, whichever host has made it. */
-export class RestoreNews {
+export class RestoreLogger {
   readonly #report: Report;
   readonly #said = new Set<string>();
   /** The newest backup at the first look; RFC 3339. Earlier restores come back into view when a stream vanishes. */

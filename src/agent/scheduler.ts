@@ -12,7 +12,7 @@ import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
 import { PurgeWatch } from "./purge-watch.ts";
 import { RepositoryWork } from "./repository-work.ts";
-import { ShardPost } from "./shard-post.ts";
+import { ShardMailbox } from "./shard-post.ts";
 import { drillWholeSite, isSiteDrillDue } from "./site-drills.ts";
 import { SiteWatch } from "./site-watch.ts";
 
@@ -31,7 +31,7 @@ export class Scheduler implements AgentWork {
   /** Undefined without a user of the system account. */
   readonly #site: SiteWatch | undefined;
   /** Undefined without shards. */
-  readonly #post: ShardPost | undefined;
+  readonly #post: ShardMailbox | undefined;
   /** Undefined while another shard does it. */
   #whole: RepositoryWork | undefined;
   /** Somebody has asked for a backup that has not begun yet. */
@@ -44,7 +44,7 @@ export class Scheduler implements AgentWork {
     const { signal } = context;
     const { shard } = context.settings;
     this.#jobs = new Jobs(context);
-    this.#post = shard && new ShardPost(context, shard);
+    this.#post = shard && new ShardMailbox(context, shard);
     this.#site = context.settings.site && new SiteWatch(context);
     this.#purges = context.settings.auditEvents
       ? new PurgeWatch(context, { site: this.#site, isTroubled: (account) => this.#backups.isTroubled(account) })

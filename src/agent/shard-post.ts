@@ -18,7 +18,7 @@ const lookEveryMs = 4_000;
 const lookBackMs = 60_000;
 
 /** What a shard says to the other agents, and hears from them. They share nothing but the repository. */
-export class ShardPost {
+export class ShardMailbox {
   readonly #context: JobContext;
   readonly #shard: Shard;
   #written: ShardReport | undefined;

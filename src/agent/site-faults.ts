@@ -23,7 +23,7 @@ export const isOutage = (error: RelightError | undefined): boolean =>
   isRelightError(error, "CONNECT_FAILED", "CONNECTION_LOST", "TIMEOUT");
 
 /** Waiting does not fix these. */
-export const isRefusal = (error: RelightError): boolean =>
+export const isAccessRefusal = (error: RelightError): boolean =>
   isRelightError(error, "NO_CREDENTIALS", "AUTH_FAILED", "CREDENTIALS_INVALID", "KEY_UNSUPPORTED", "PERMISSION_DENIED");
 
 const hints = {
@@ -49,13 +49,13 @@ export function nextFaults(before: readonly SiteFault[], found: FoundFaults, now
       : [...before, fault(system, failure.message, hints.system)];
   }
   const all = [
-    ...(failure ? [fault(system, failure.message, hints.system, { isLasting: isRefusal(failure) })] : []),
+    ...(failure ? [fault(system, failure.message, hints.system, { isLasting: isAccessRefusal(failure) })] : []),
     ...gaps.map(({ about, text }) => fault(about, text, hints.silent)),
     ...before.filter(({ about, isAccount }) => isAccount && untried.includes(about)),
     ...failed
       .filter(({ account }) => account !== wholeSite && !gaps.some(({ about }) => about === account))
       .map(({ account, error }) => {
-        const isLasting = isRefusal(error);
+        const isLasting = isAccessRefusal(error);
         // The message also lists the streams, which would keep the page from grouping accounts with one cause.
         const text = String(error.context.reason ?? error.message);
         return fault(account, text, isLasting ? hints.refused : hints.silent, { isAccount: true, isLasting });

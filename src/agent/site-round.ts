@@ -4,7 +4,7 @@ import type { SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
 import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
 import type { AgentAccount, AgentAccounts } from "./agent-accounts.ts";
-import { isRefusal } from "./site-faults.ts";
+import { isAccessRefusal } from "./site-faults.ts";
 
 /** What a round of backups knows with `all accounts`. */
 export interface RoundSite {
@@ -20,7 +20,7 @@ export interface RoundSite {
  * The site for one run. It spares the run new connections, a second try of what was refused, and a second survey unless
  * that has to be fresh.
  */
-export function sourceOf(
+export function buildSiteSource(
   { surveyed }: RoundSite,
   accounts: AgentAccounts,
   unreachable: readonly FailedAccount[],
@@ -36,7 +36,7 @@ export function sourceOf(
       const failed = unreachable.find((one) => one.account === account);
       const [kept] = accounts.connected(accounts.all.filter(({ name }) => name === account));
       // Many connections at once may be too slow, so one that did not come about gets a second try.
-      if (failed && (kept || isRefusal(failed.error))) throw failed.error;
+      if (failed && (kept || isAccessRefusal(failed.error))) throw failed.error;
       return kept?.session ?? (await access.open(account, options));
     },
   };
@@ -50,7 +50,7 @@ interface Round {
 }
 
 /** The streams of a run: all that the targets cover, but for `large` ones and the accounts that are not `tried`. Pure. */
-export function selectionOf(
+export function selectSiteStreams(
   { streamsOf }: RoundSite,
   targets: Pick<Targets, "streams" | "exclude">,
   { large, tried, ...round }: Round,

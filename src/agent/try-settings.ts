@@ -5,7 +5,7 @@ import { OpenAccounts } from "../jetstream/accounts/open-accounts.ts";
 import { checkRepository, checkSetup } from "../maintenance/check/check-setup.ts";
 import type { CheckResult } from "../maintenance/check/setup-check.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
-import { namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
+import { formatStreamNames, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
 import { lockOutWarning } from "../maintenance/retention/describe-rules.ts";
 import { hasStreamRules, mayHaveStreamRules } from "../maintenance/retention/recorded-policy.ts";
 import { unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
@@ -26,7 +26,7 @@ import { withIdentities } from "./named-targets.ts";
 import { triedSite, triedUser } from "./tried-accounts.ts";
 import { tryDrills } from "./try-drills.ts";
 import { type Attempt, missingReceiver, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
-import { leftOutText, lookAtSite, trySystem } from "./try-system.ts";
+import { lookAtSite, trySystem, uncoveredAccountsText } from "./try-system.ts";
 
 /**
  * Makes the checks of `relight check`, and tries what only an agent's settings name. It makes no backup, raises no
@@ -97,7 +97,7 @@ export async function trySettings(
   }
   const system = site?.systemCreds ? "system creds" : "system context";
   // An account whose user is refused has not been left out.
-  const leftOut = ofAccounts.some(({ error }) => error) ? "" : leftOutText(seen, targets, found);
+  const leftOut = ofAccounts.some(({ error }) => error) ? "" : uncoveredAccountsText(seen, targets, found);
   if (site && !site.allAccounts) attempts.push([system, async () => (await trySystem(context, site)) + leftOut]);
   const warning = "Set `all_accounts: true`, or exclude each of these accounts with a pattern such as 'SHOP/*'.";
   const preparing = host.preparePage(settings);
@@ -154,7 +154,7 @@ async function formatChange({ retention }: AgentSettings, site: Repository | und
 async function otherAgent(site: Repository | undefined, covered: readonly Found[]): Promise<readonly Tried[]> {
   const streams = outsideTargets(covered, site && (await readTargets(site)));
   if (streams.length === 0) return [];
-  const text = `the previous agent for this site did not back up ${namesOf(streams)}`;
+  const text = `the previous agent for this site did not back up ${formatStreamNames(streams)}`;
   return [
     {
       what: "streams",

@@ -43,7 +43,7 @@ export async function trySurvey(context: Context, settings: AgentSettings): Prom
 }
 
 /** The end of a sentence about the accounts that an agent without `all accounts` would raise an alarm for. Pure. */
-export function leftOutText(
+export function uncoveredAccountsText(
   site: SiteFacts | undefined,
   targets: AgentSettings["targets"],
   reached: readonly { readonly account: string }[],

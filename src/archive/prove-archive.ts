@@ -9,7 +9,7 @@ import type { Manifest } from "../formats/directory/manifest.ts";
 import { type KnownMessages, withLimits } from "../formats/edit/with-limits.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
-import { isLasting } from "../jetstream/held-consumer.ts";
+import { isLongLivedConsumer } from "../jetstream/held-consumer.ts";
 import { clockOf, type EventContext } from "../system/context.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
 import { countText, groupDigits } from "../text/text.ts";
@@ -168,7 +168,9 @@ export function sameAsProven({ archive, manifest }: StoredStream, messages: numb
 /** The durable and the held consumers that only the manifest has. Pure. */
 export function unarchivedConsumers(manifest: Manifest | undefined): ArchivedConsumer[] {
   if (manifest === undefined) return [];
-  const absent = manifest.consumers.filter(({ archived, config }) => archived === "absent" && isLasting(config));
+  const absent = manifest.consumers.filter(
+    ({ archived, config }) => archived === "absent" && isLongLivedConsumer(config),
+  );
   return archivedConsumers(absent, manifest.content.streamLastSequence);
 }
 

@@ -13,7 +13,7 @@ import { TestSite } from "../../test/support/site/test-site.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
 import type { DrilledSite, DrilledStream } from "../maintenance/overview/restore-drill-report.ts";
 
-import { openRepository } from "./options/open-sites.ts";
+import { openRepositoryFromFlags } from "./options/open-sites.ts";
 
 const repositoryOf = ({ directory }: TestSite): string => join(directory, "repository");
 const keysOf = (site: TestSite, keys = site.signingKeys): string =>
@@ -118,7 +118,7 @@ describe("a drill of a site with copies across accounts and domains", () => {
       [],
     );
     assert.equal(contacts, 0);
-    const facts = await new FactReader(await openRepository({ repository: repositoryOf(site) })).read();
+    const facts = await new FactReader(await openRepositoryFromFlags({ repository: repositoryOf(site) })).read();
     assert.ok((facts.newest["drill-site"]?.content.beyondStreamsMs ?? 0) > 0);
     assert.deepEqual([facts.drills.size, facts.restores], [5, []]);
   });

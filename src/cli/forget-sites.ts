@@ -24,7 +24,7 @@ import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { shortCommaList } from "../text/text.ts";
 import { formatDuration } from "../time/duration.ts";
 import { type FileRetention, isSiteOfFile } from "./options/file-retention.ts";
-import { openRepository, openSites } from "./options/open-sites.ts";
+import { openRepositoryFromFlags, openSites } from "./options/open-sites.ts";
 import type { RepositoryFlags } from "./options/repository-options.ts";
 import { typedOptions } from "./options/typed-options.ts";
 import { type ForgetReport, printForgetNotices } from "./output/forget-report.ts";
@@ -131,7 +131,7 @@ export async function forgetInSites(
   const opened = await openSites(flags);
   // A time, "latest" or a stream's name could mean something in each site.
   const needsOneSite = (snapshots.length > 0 || flags.stream !== undefined) && opened.sites.length > 1;
-  const sites = needsOneSite ? [await openRepository(flags)] : opened.sites;
+  const sites = needsOneSite ? [await openRepositoryFromFlags(flags)] : opened.sites;
   const plans: SitePlan[] = [];
   for (const site of sites) {
     const usesFile = !opened.areMany || (await isSiteOfFile(site.site, flags.siteSigns));

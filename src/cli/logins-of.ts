@@ -25,7 +25,7 @@ export function loginsOf(command: Command): Logins {
     ? ordinary
     : { ...system, inboxPrefix: ordinary.inboxPrefix ?? system.inboxPrefix, warnings: [] };
   const further = resolveAccountSettings(accountFlags(command), base);
-  printWarnings([ordinary, ...further]);
+  printConnectionWarnings([ordinary, ...further]);
   const { signingKeys, credentialsCommand } = siteFlags(command);
   const { credentials, token, servers } = ordinary;
   const hasUser = credentials.kind !== "none" || token !== undefined || servers.some(({ userInfo }) => userInfo);
@@ -44,12 +44,12 @@ export function loginsOf(command: Command): Logins {
 export function usersOf(command: Command): readonly GivenUser[] {
   const ordinary = resolveConnectionSettings(connectionFlags(command));
   const all = [ordinary, ...resolveAccountSettings(accountFlags(command), ordinary)];
-  printWarnings(all);
+  printConnectionWarnings(all);
   return labelled(all);
 }
 
 /** The user of the system account, for `Logins.systemOnDemand`. Its context is not read until it is needed. */
-export function systemOnDemandOf(command: Command): Logins["systemOnDemand"] {
+export function systemLoginFromFlags(command: Command): Logins["systemOnDemand"] {
   const flags = systemFlags(command);
   if (!Object.values(flags).some(Boolean)) return undefined;
   return () => resolveSystemSettings(flags, resolveConnectionSettings(connectionFlags(command))) as ConnectionSettings;
@@ -66,7 +66,7 @@ export function wordsOfFurther(command: Command): readonly (readonly string[])[]
   ].map(optionWords);
 }
 
-export function printWarnings(all: readonly ConnectionSettings[]): void {
+export function printConnectionWarnings(all: readonly ConnectionSettings[]): void {
   for (const warning of all.flatMap(({ warnings }) => warnings)) printMessage(`relight: ${warning}\n`);
 }
 

@@ -7,7 +7,7 @@ import { runRelight } from "../../test/support/relight-process.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { findJwt, findSeed } from "../jetstream/connection/load-credentials.ts";
-import { openSession } from "./open-session.ts";
+import { openSessionFromFlags } from "./open-session.ts";
 
 const secret = "hunter2hunter2";
 
@@ -44,8 +44,8 @@ async function assertKept(
   }
 }
 
-async function addStream(flags: Parameters<typeof openSession>[0]): Promise<void> {
-  await using session = await openSession({ ...flags, context: false }, new AbortController().signal);
+async function addStream(flags: Parameters<typeof openSessionFromFlags>[0]): Promise<void> {
+  await using session = await openSessionFromFlags({ ...flags, context: false }, new AbortController().signal);
   await session.api.createStream({ name: "S", subjects: ["s"] });
 }
 

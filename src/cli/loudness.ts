@@ -7,7 +7,7 @@ import { commandPath } from "./command-path.ts";
 import { holdText, releaseText, terminalText } from "./output/print-text.ts";
 
 /** Carries out `--verbose` and `--quiet`. Disposing of it ends both, and prints the text that is still held. */
-export class Loudness implements Disposable {
+export class Verbosity implements Disposable {
   #listening: Disposable | undefined;
 
   /** Throws USAGE. */

@@ -4,13 +4,13 @@ import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import { identifyAsRelight } from "../jetstream/client-language.ts";
-import { unfinished, unfinishedText } from "../restore/journal/pending/pending-restore.ts";
+import { pendingRestoresText, unfinished } from "../restore/journal/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { isMovedFlag } from "./correction/habits.ts";
-import { Loudness } from "./loudness.ts";
+import { Verbosity } from "./loudness.ts";
 import { forgetMoments } from "./options/moments.ts";
 import { foundConfiguration, preferOwnToMissing } from "./options/own-configuration.ts";
 import { noteTypedSigns } from "./options/site-choice.ts";
@@ -59,7 +59,7 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
   };
   for (const command of everyCommand(program)) command.exitOverride().configureOutput({ writeErr });
   recordTypedOptions(everyCommand(program));
-  using loudness = new Loudness();
+  using loudness = new Verbosity();
   program.hook("preAction", (_program, command) => {
     loudness.set(command);
     return useConfiguration(command);
@@ -121,7 +121,7 @@ function surviveClosedOutput(): void {
 function reportUnfinished(): void {
   if (unfinished.size === 0) return;
   try {
-    writeSync(process.stderr.fd, terminalText(unfinishedText(unfinished)));
+    writeSync(process.stderr.fd, terminalText(pendingRestoresText(unfinished)));
   } catch {
     // The notes are on disk as well.
   }

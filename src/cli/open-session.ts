@@ -13,7 +13,7 @@ import {
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
-import { loginsOf, printWarnings, systemOnDemandOf, usersOf, wordsOfFurther } from "./logins-of.ts";
+import { loginsOf, printConnectionWarnings, systemLoginFromFlags, usersOf, wordsOfFurther } from "./logins-of.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { suggestConnections } from "./output/suggest.ts";
@@ -23,13 +23,13 @@ import { reportPending } from "./report-pending.ts";
  * Connects as flags, environment and contexts say. Throws CONNECT_FAILED, AUTH_FAILED, CONTEXT_INVALID, USAGE,
  * CANCELLED.
  */
-export async function openSession(
+export async function openSessionFromFlags(
   flags: ConnectionFlags,
   signal: AbortSignal,
   systemOnDemand?: Logins["systemOnDemand"],
 ): Promise<Session> {
   const settings = resolveConnectionSettings(flags);
-  printWarnings([settings]);
+  printConnectionWarnings([settings]);
   const login = systemLoginOf({ systemOnDemand });
   return withSystemAccount(await logIn({ signal }, { settings }), login);
 }
@@ -74,7 +74,7 @@ export async function openAccountSessions(command: Command, signal: AbortSignal)
   const users = usersOf(command);
   const homes = homesOf.get(command) ?? new Map<string, string>();
   homesOf.set(command, homes);
-  const systemOnDemand = systemOnDemandOf(command);
+  const systemOnDemand = systemLoginFromFlags(command);
   const accounts = await openAccounts(command, signal, { users, homes, systemOnDemand });
   const words = new Map(wordsOfFurther(command).map((flags, index) => [users[index + 1]?.label, flags]));
   if (words.size > 0) {

@@ -165,15 +165,15 @@ export async function withSession<Result>(
   work: (context: SessionContext) => Promise<Result>,
 ): Promise<Result> {
   // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
-  const { openSession } = await import("./open-session.ts");
-  const { systemOnDemandOf } = await import("./logins-of.ts");
+  const { openSessionFromFlags } = await import("./open-session.ts");
+  const { systemLoginFromFlags } = await import("./logins-of.ts");
   const { reportPending } = await import("./report-pending.ts");
   checkSiteFlags(command);
   const streams = usesSite(command) ? await request.restores?.() : undefined;
   const session = use(
     streams
       ? await (await import("./open-account.ts")).openAccountOf(command, streams, signal)
-      : await openSession(connectionFlags(command), signal, systemOnDemandOf(command)),
+      : await openSessionFromFlags(connectionFlags(command), signal, systemLoginFromFlags(command)),
   );
   const pending = await reportPending(session.api, request.pending);
   return await work({ command, session, signal, pending }).catch(async (error: unknown) => {

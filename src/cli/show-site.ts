@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { siteJson } from "../results/site-json.ts";
 import { flagOption } from "./options/flag-option.ts";
-import { openRepository } from "./options/open-sites.ts";
+import { openRepositoryFromFlags } from "./options/open-sites.ts";
 import type { RepositoryFlags } from "./options/repository-options.ts";
 import { printSummary, writeStdout } from "./output/print-text.ts";
 import { printSite, printWrittenConfigs } from "./output/site-report.ts";
@@ -35,7 +35,7 @@ function write(command: Command, snapshot: string, { at, ...flags }: ShowSiteFla
       const { describeSite } = await import("../maintenance/inspect/describe-snapshot.ts");
       const { timeBeforeLoss } = await import("../restore/site/select-site.ts");
       const { configFiles, writeConfigs } = await import("../maintenance/server-configs/write-configs.ts");
-      const repository = await openRepository(flags);
+      const repository = await openRepositoryFromFlags(flags);
       // As for a restore, "latest" is not a backup of servers that were started after the loss.
       const moment = at ?? (snapshot === "latest" ? await timeBeforeLoss(repository) : undefined);
       const { site, entries } = await describeSite(repository, { snapshot, at: moment });
@@ -50,7 +50,7 @@ function describe(command: Command, snapshot: string, { at, accountJwt, ...flags
     endsWithReader: true,
     call: async () => {
       const { accountJwtOf, describeSite } = await import("../maintenance/inspect/describe-snapshot.ts");
-      const described = await describeSite(await openRepository(flags), { snapshot, at });
+      const described = await describeSite(await openRepositoryFromFlags(flags), { snapshot, at });
       return { ...described, jwt: accountJwt === undefined ? undefined : accountJwtOf(described.site, accountJwt) };
     },
     renderer: {

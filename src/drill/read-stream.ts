@@ -18,7 +18,7 @@ export interface StreamContent {
 }
 
 /** Reads a whole stream, or up to a sequence. Throws what reading throws, such as STREAM_NOT_FOUND and SNAPSHOT_STALLED. */
-export async function readStream(
+export async function readStreamContent(
   { signal }: Context,
   session: Session,
   name: string,

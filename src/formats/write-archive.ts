@@ -2,8 +2,8 @@ import { RelightError } from "../errors.ts";
 import type { ArchivedConsumer } from "./archive/archive-report.ts";
 import { V1Writer } from "./archive/v1-writer.ts";
 import { V2Writer } from "./archive/v2-writer.ts";
-import { placed, withinStream } from "./edit/edit-consumers.ts";
-import { describeHead, stateOf } from "./edit/stream-editor.ts";
+import { positionedConsumer, withinStream } from "./edit/edit-consumers.ts";
+import { describeHead, stateFromCounts } from "./edit/stream-editor.ts";
 import { Kernels } from "./kernels/kernels.ts";
 import { type Message, MessageBatches } from "./message-batches.ts";
 import { describeConsumer, longestStateDescription } from "./natsarc/encode-natsarc.ts";
@@ -65,7 +65,9 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
   const v1 = format === "v1" ? new V1Writer(kernels, { config, created, write }) : undefined;
   const v2 = format === "v2" ? new V2Writer(kernels, { write }) : undefined;
   // Positions can only get smaller.
-  const longest = consumers.map(placed).map(({ name, config: own, state }) => describeConsumer(name, own, state));
+  const longest = consumers
+    .map(positionedConsumer)
+    .map(({ name, config: own, state }) => describeConsumer(name, own, state));
   v2?.begin([longestStateDescription, ...longest]);
   const batches = new MessageBatches(kernels, (batch) => (v1 ?? v2)?.messages(batch));
   let [messages, bytes, first, last] = [0, 0, 0, 0];
@@ -89,5 +91,5 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
   const head = v2?.end(describeHead(numbers, within));
   await deliver();
   if (head) await target.writeHead(head);
-  return { messages, firstSequence: stateOf(numbers).first_seq, lastSequence };
+  return { messages, firstSequence: stateFromCounts(numbers).first_seq, lastSequence };
 }

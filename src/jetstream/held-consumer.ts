@@ -14,13 +14,15 @@ const heldExpiresNs = 1_000_000;
 export const isHeld = ({ description }: ConsumerConfig): boolean => heldMark.test(String(description ?? ""));
 
 /** Whether it has another `inactive_threshold` than its own. Pure. */
-export const isKept = (config: ConsumerConfig): boolean => keptMark.test(String(takingPulls(config).description ?? ""));
+export const isKeptConsumer = (config: ConsumerConfig): boolean =>
+  keptMark.test(String(takingPulls(config).description ?? ""));
 
 /** Whether a swap has changed it, and so has found a worker there. Pure. */
-export const isMarked = (config: ConsumerConfig): boolean => isHeld(config) || isKept(config);
+export const isMarked = (config: ConsumerConfig): boolean => isHeld(config) || isKeptConsumer(config);
 
 /** Whether a client may still want it after its stream was gone. Other ephemeral consumers went with their clients. Pure. */
-export const isLasting = (config: ConsumerConfig): boolean => Boolean(config.durable_name) || isMarked(config);
+export const isLongLivedConsumer = (config: ConsumerConfig): boolean =>
+  Boolean(config.durable_name) || isMarked(config);
 
 const marked = (mark: string, { description }: ConsumerConfig): string =>
   description ? `${mark}; ${description}` : mark;

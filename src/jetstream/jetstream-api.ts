@@ -6,7 +6,7 @@ import { retry } from "../system/until.ts";
 import { apiError, hasErrCode, isUnansweredList, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
-import { isLed } from "./is-led.ts";
+import { isLeaderResponse } from "./is-led.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
 import { type List, type ListPage, type ListSource, readByName } from "./read-list.ts";
@@ -210,7 +210,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     const source: ListSource<StreamInfo> = {
       page: async (offset) => {
         const page = await this.#page<StreamInfo>("STREAM.LIST", "streams", offset);
-        const unled = page.entries.filter((info) => !isLed(info)).map(({ config }) => config.name);
+        const unled = page.entries.filter((info) => !isLeaderResponse(info)).map(({ config }) => config.name);
         return { ...page, missing: [...(page.missing ?? []), ...unled] };
       },
       names: () => this.streamNames(),
@@ -231,7 +231,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
 
   async #ledStreamInfo(name: string): Promise<StreamInfo> {
     const info = await this.streamInfo(name);
-    if (isLed(info)) return info;
+    if (isLeaderResponse(info)) return info;
     throw new RelightError("STREAM_OFFLINE", "the stream has no leader because too few replicas are online");
   }
 

@@ -6,7 +6,7 @@ const inFlight = { entries: 16, heardMs: 1_000 };
  * follower "not current" if it lacks only the last entry: in 3 of 12 looks at five healthy streams with 8,000 messages
  * a second, on 2.10 and 2.15.
  */
-export function keepsUp({ current, offline, activeMs, lag }: PeerHealth): boolean {
+export function isReplicaCaughtUp({ current, offline, activeMs, lag }: PeerHealth): boolean {
   if (offline) return false;
   // The lag of a follower that was never heard, such as a new replica, says nothing.
   return current || (activeMs !== null && activeMs < inFlight.heardMs && lag > 0 && lag <= inFlight.entries);

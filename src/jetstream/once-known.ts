@@ -9,7 +9,7 @@ import { timings } from "./timings.ts";
  * Sends requests about a stream that was just restored. A server of the cluster that lags behind may still answer
  * "stream not found", so they are repeated for a while.
  */
-export function onceKnown<T>(api: JetStreamApi, requests: () => Promise<T>, context: Context = {}): Promise<T> {
+export function retryUntilFound<T>(api: JetStreamApi, requests: () => Promise<T>, context: Context = {}): Promise<T> {
   if (!api.connection.info?.cluster) return requests();
   return retry(uncancelled(context), timings.assignment, requests, hasErrCode(ApiErrorCode.streamNotFound));
 }

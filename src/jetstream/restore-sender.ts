@@ -6,7 +6,7 @@ import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
-import { Silence } from "./silence.ts";
+import { IdleTimer } from "./silence.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
 
 export interface RestoreProgress {
@@ -186,7 +186,7 @@ export class RestoreSender {
       const answeredBefore = this.#answered;
       const woken = Promise.withResolvers<boolean>();
       this.#wake = () => woken.resolve(false);
-      using _ = new Silence(timeoutMs, (tooLong) => tooLong && woken.resolve(true), this.#options);
+      using _ = new IdleTimer(timeoutMs, (tooLong) => tooLong && woken.resolve(true), this.#options);
       const late = await woken.promise;
       if (late && this.#answered === answeredBefore && !condition() && this.#error === undefined) {
         const seconds = Math.round(timeoutMs / 1000);

@@ -31,14 +31,14 @@ export function seenServer(connection: Pick<NatsConnection, "info" | "getServer"
     name: name === id ? undefined : name,
     cluster,
     domain: domain || undefined,
-    addresses: [addressOf(connection.getServer())],
+    addresses: [normalizeServerAddress(connection.getServer())],
     peers: info.connect_urls?.toSorted().slice(0, mostPeers),
     isAlone: (jetstream && !cluster) || undefined,
   };
 }
 
 /** The host and port of a server's URL, in one spelling and without credentials. Pure. */
-export function addressOf(url: string): string {
+export function normalizeServerAddress(url: string): string {
   const place = url
     .trim()
     .replace(/^[a-z]+:\/\//i, "")

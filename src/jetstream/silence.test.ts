@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { TestClock } from "../../test/support/test-clock.ts";
-import { Silence } from "./silence.ts";
+import { IdleTimer } from "./silence.ts";
 
 it("a silence is none while something is heard, nor where the process itself stood still", async () => {
   const verdict = Promise.withResolvers<void>();
   const looks: boolean[] = [];
-  using silence = new Silence(200, (tooLong) => {
+  using silence = new IdleTimer(200, (tooLong) => {
     looks.push(tooLong);
     if (tooLong) verdict.resolve();
   });
@@ -26,7 +26,7 @@ it("a silence goes by the context's clock, and may be ended by its own check", a
     reported.push(clock.now());
     silence[Symbol.dispose]();
   };
-  const silence = new Silence(10_000, check, { clock });
+  const silence = new IdleTimer(10_000, check, { clock });
   await clock.advance(20_000);
   assert.deepEqual(reported, [10_250]);
 });

@@ -7,7 +7,7 @@ const everyMs = 250;
  * Reports when nothing was heard for longer than a limit. It counts checks instead of reading the time. If this process
  * stood still, on a busy machine or a sleeping laptop, the messages of that time still wait to be read.
  */
-export class Silence implements Disposable {
+export class IdleTimer implements Disposable {
   #stop: () => void;
   #checks = 0;
   readonly #pauseMs: number;

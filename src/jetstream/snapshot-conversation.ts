@@ -3,7 +3,7 @@ import type { Context } from "../system/context.ts";
 import { BlockQueue, blockBytes } from "./block-queue.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
-import { Silence } from "./silence.ts";
+import { IdleTimer } from "./silence.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
 
 export interface SnapshotProgress {
@@ -56,7 +56,7 @@ export class SnapshotConversation {
   #bytes = 0;
   #chunks = 0;
   #done = false;
-  #silence: Silence | undefined;
+  #silence: IdleTimer | undefined;
 
   constructor(connection: Wire, stream: string, subject: string, options: ConversationOptions) {
     this.#connection = connection;
@@ -94,7 +94,7 @@ export class SnapshotConversation {
   /** Starts the idle timer, once the server has accepted the request. */
   begin(): void {
     if (this.#done) return;
-    this.#silence = new Silence(
+    this.#silence = new IdleTimer(
       this.#idleMs,
       (tooLong) => {
         // While we delay acknowledgements, the server's silence is our own doing.

@@ -7,7 +7,7 @@ import { TcpProxy } from "../../test/support/tcp-proxy.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
 import type { LockApi } from "./lock-channel.ts";
-import { isLocked, StreamLock } from "./stream-lock.ts";
+import { isStreamLocked, StreamLock } from "./stream-lock.ts";
 
 describe("the lock of restores", () => {
   let server: LocalServer;
@@ -48,7 +48,7 @@ describe("the lock of restores", () => {
     const api = await process("_OWN", { user: "own" });
     using first = new StreamLock({}, api);
     await first.take(["A"]);
-    assert.equal(await isLocked(api, "A"), true);
+    assert.equal(await isStreamLocked(api, "A"), true);
     using second = new StreamLock({ clock: patient }, await process("_OWN", { user: "own" }));
     assert.deepEqual([await second.isTaken("A"), await second.isTaken("B")], [true, false]);
   });

@@ -128,7 +128,7 @@ export class StreamLock implements Disposable {
 }
 
 /** Whether a restore that is alive holds the stream. False also if this user may not ask. */
-export async function isLocked(api: LockApi, stream: string): Promise<boolean> {
+export async function isStreamLocked(api: LockApi, stream: string): Promise<boolean> {
   using lock = new StreamLock({}, api);
   return await lock.isTaken(stream);
 }

@@ -1,5 +1,5 @@
 import type { StreamInfo } from "./api-types.ts";
-import { isLed } from "./is-led.ts";
+import { isLeaderResponse } from "./is-led.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import { linkLimit } from "./link-limit.ts";
 
@@ -15,7 +15,7 @@ const growthReserve = 8;
 export async function streamWithDeleted(api: JetStreamApi, { config }: StreamInfo): Promise<StreamInfo | undefined> {
   if (!(await mayListDeleted(api, await api.streamInfo(config.name)))) return undefined;
   const info = await api.request<StreamInfo>(`STREAM.INFO.${config.name}`, { deleted_details: true });
-  return isLed(info) ? info : undefined;
+  return isLeaderResponse(info) ? info : undefined;
 }
 
 const deletedCount = ({ state }: StreamInfo): number =>

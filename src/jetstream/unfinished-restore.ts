@@ -5,7 +5,7 @@ import { isHeld } from "./held-consumer.ts";
 import { holderOf } from "./holder.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import { leftoverText } from "./restore-leftovers.ts";
-import { isLocked } from "./stream-lock.ts";
+import { isStreamLocked } from "./stream-lock.ts";
 import { onRefusedPublish } from "./wire/wire.ts";
 
 /** A stream that bears the mark of a restore that has not ended. */
@@ -85,7 +85,7 @@ export async function restoreRun(api: JetStreamApi, stream: string): Promise<Unf
   });
   try {
     // A busy process may miss one question.
-    if ((await isLocked(api, stream)) || (!isRefused && (await isLocked(api, stream)))) return "running";
+    if ((await isStreamLocked(api, stream)) || (!isRefused && (await isStreamLocked(api, stream)))) return "running";
     return isRefused || (await mayRunEarlierRelease(api)) ? "unknown" : "killed";
   } catch {
     return "unknown";

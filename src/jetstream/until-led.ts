@@ -3,13 +3,13 @@ import type { Context } from "../system/context.ts";
 import { type Patience, retry } from "../system/until.ts";
 import { silentStream } from "./api-error.ts";
 import type { StreamInfo } from "./api-types.ts";
-import { isLed } from "./is-led.ts";
+import { isLeaderResponse } from "./is-led.ts";
 
 /**
  * Repeats a question about a stream until its leader has answered, or the answer has no stream. Throws STREAM_OFFLINE if
  * it gets no leader, and what `ask` throws.
  */
-export async function untilLed<Answer extends { readonly info: StreamInfo | undefined }>(
+export async function retryUntilLeader<Answer extends { readonly info: StreamInfo | undefined }>(
   context: Context,
   { stream, patience }: { readonly stream: string; readonly patience: Patience },
   ask: () => Promise<Answer>,
@@ -18,7 +18,7 @@ export async function untilLed<Answer extends { readonly info: StreamInfo | unde
   let unled: RelightError | undefined;
   const askOnce = async (): Promise<Answer> => {
     const answer = await ask();
-    if (!answer.info || isLed(answer.info)) return answer;
+    if (!answer.info || isLeaderResponse(answer.info)) return answer;
     unled = silentStream(stream, "no leader elected");
     throw unled;
   };

@@ -112,7 +112,7 @@ export async function restoreDirectories(
     choices: withTimes(request.choices, record.times),
     shared: { ...request.shared, journal },
   });
-  if (!request.choices.dryRun) await record.end(errorsOf(results));
+  if (!request.choices.dryRun) await record.end(restoreErrors(results));
   return await awaitWorkersOf(context, results);
 }
 
@@ -146,5 +146,5 @@ export function withTimes<Chosen extends Pick<Choices, "cut" | "start">>(given: 
   return time === undefined ? choices : { ...choices, cut: { ...cut, select: { ...cut?.select, before: time } } };
 }
 
-export const errorsOf = (results: readonly StreamRestoreResult[]): RelightError[] =>
+export const restoreErrors = (results: readonly StreamRestoreResult[]): RelightError[] =>
   results.flatMap((result) => ("error" in result ? [result.error] : []));

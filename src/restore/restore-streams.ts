@@ -20,7 +20,7 @@ import { withMqttCheck } from "./mqtt/with-mqtt-check.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import { attachLeftSources } from "./send/copies/continue-copies.ts";
 import { locateStreams } from "./target/locate-streams.ts";
-import { checkAccounts } from "./target/observe-targets.ts";
+import { checkTargetAccounts } from "./target/observe-targets.ts";
 
 export type { StreamRestoreResult };
 
@@ -54,7 +54,7 @@ export async function restoreWithoutWaiting(
   await using opened = new ResourceStack();
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
   const job = opened.use(new RestoreJob(session, options));
-  await checkAccounts(job, sources);
+  await checkTargetAccounts(job, sources);
   // Before the notes are read: those of a restore that still runs are no sign of a kill.
   const names = namesOnServer(options);
   await job.lock?.take(names);

@@ -53,7 +53,7 @@ export interface UnlessBackRequest<Stream extends WantedStream> extends Context 
  * Restores those streams of an account that are not back yet. It holds their lock from the first look to the end, and
  * needs no journal, because their backups tell what is back. Throws what `restoreStreams` and `observe` throw.
  */
-export async function restoreUnlessBack<Stream extends WantedStream>(
+export async function restoreMissing<Stream extends WantedStream>(
   session: Session,
   request: UnlessBackRequest<Stream>,
 ): Promise<void> {

@@ -27,7 +27,7 @@ interface BackupRun {
 
 /** The same for a backup into a repository, and 16 if all succeeded and a stream is not what it was. */
 export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, isSite }: BackupRun): ExitCode {
-  const errors = [...failedAccounts.map(({ error }) => error), ...errorsOf(results)];
+  const errors = [...failedAccounts.map(({ error }) => error), ...resultErrors(results)];
   const code = exitCodeOf(errors, results.length + failedAccounts.length + (isSite ? 1 : 0));
   if (code !== ExitCode.ok) return code;
   const isIncomplete = (one: Unexpected): boolean => one.code === "incomplete" || one.code === "consumers-missing";
@@ -37,6 +37,6 @@ export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, is
 }
 
 /** The errors of the parts that failed. */
-export const errorsOf = (
+export const resultErrors = (
   results: readonly { readonly status: string; readonly error?: RelightError }[],
 ): readonly RelightError[] => results.flatMap(({ status, error }) => (status === "failed" && error ? [error] : []));

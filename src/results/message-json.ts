@@ -35,7 +35,7 @@ export function messageJson(
   { sequence, time, subject, headers, payload }: ArchivedMessage,
   base64: boolean,
 ): MessageJson {
-  const text = base64 ? undefined : decodeText(payload);
+  const text = base64 ? undefined : decodePayloadText(payload);
   const fields = [...Map.groupBy(headers, ({ name }) => name)].map(([name, group]) => [name, group.map(fieldValue)]);
   return {
     seq: sequence,
@@ -60,7 +60,7 @@ export function bucketEntryJson(entry: BucketKey | BucketObject): BucketEntryJso
 }
 
 /** The bytes as text; undefined when they are not valid UTF-8. */
-export function decodeText(bytes: Uint8Array): string | undefined {
+export function decodePayloadText(bytes: Uint8Array): string | undefined {
   try {
     return utf8.decode(bytes);
   } catch {

@@ -84,12 +84,12 @@ async function searchFrom(
     const differ = matters && Math.abs(aheadMs) > noticedMs;
     return { state: differ ? { ...state, warnings: [clockWarning(record)] } : state, aheadMs };
   } catch (error) {
-    return unlessUnreadable(error);
+    return ignoreUnreadableBase(error);
   }
 }
 
 /** For `catch`: undefined if a backup cannot be read. Whoever reads the stream reports that. */
-export function unlessUnreadable(error: unknown): undefined {
+export function ignoreUnreadableBase(error: unknown): undefined {
   if (isUnreadable(error) || isOutOfReach(error)) return undefined;
   throw error;
 }

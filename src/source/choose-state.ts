@@ -42,12 +42,12 @@ export interface MomentStates {
   readonly expired: readonly ExpiredEntry[];
 }
 
-/** {@link readMoment} for callers that need no account of expired backups. */
+/** {@link readStatesAt} for callers that need no account of expired backups. */
 export const statesOf = async (repository: Repository, moment: Moment): Promise<MomentStates["states"]> =>
-  (await readMoment(repository, moment)).states;
+  (await readStatesAt(repository, moment)).states;
 
 /** Throws SNAPSHOT_NOT_FOUND. */
-export async function readMoment(repository: Repository, moment: Moment): Promise<MomentStates> {
+export async function readStatesAt(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
   const chosen = await (at ? readTime(repository, at, moment) : statesOfSnapshot(repository, moment));
   const found = [...chosen.states];

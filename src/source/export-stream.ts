@@ -4,7 +4,7 @@ import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-cont
 import { archivedMessages, type ReadOptions } from "../archive/read/message-source.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../formats/directory/backup-json.ts";
-import { describeHead, StreamEditor, stateOf } from "../formats/edit/stream-editor.ts";
+import { describeHead, StreamEditor, stateFromCounts } from "../formats/edit/stream-editor.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import { describeConsumer, longestStateDescription } from "../formats/natsarc/encode-natsarc.ts";
 import { SpoolFile } from "../system/files/spool-file.ts";
@@ -49,7 +49,7 @@ export async function exportStream(
   const edited = editor.end(part.value, archived);
   await writer.finish(describeHead(edited.content, edited.consumers));
   await file.finish();
-  const state = { ...stateOf(edited.content), consumer_count: consumers.length };
+  const state = { ...stateFromCounts(edited.content), consumer_count: consumers.length };
   await writeDurably(join(staged.path, backupJsonName), formatBackupJson({ config, state }));
   await staged.commit();
   return [...warnings, ...brokenObjectWarnings(objects?.objects())];

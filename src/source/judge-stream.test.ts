@@ -10,10 +10,10 @@ import type { BackupDescription, BackupSource } from "./backup-source.ts";
 import {
   askedOn,
   type ExpectedStream,
+  evaluateStream,
   expectBackup,
   expectEnds,
   type JudgedStream,
-  judgeStream,
   type RestoredBackup,
   type StreamEnds,
   type Verdict,
@@ -34,7 +34,7 @@ function liveStream(times: Times, lastSequence?: number): JudgedStream {
 }
 
 const judge = (times: Times, ends: StreamEnds, lastSequence?: number): Promise<Verdict> =>
-  judgeStream(liveStream(times, lastSequence), expectEnds(ends));
+  evaluateStream(liveStream(times, lastSequence), expectEnds(ends));
 
 describe("the judge of a restored stream", () => {
   const noted = { lastSequence: 3, first: { sequence: 1, time: at(10) }, last: { sequence: 3, time: at(30) } };
@@ -91,7 +91,7 @@ describe("the judge of a restored stream", () => {
         asked.push(sequence);
         return timeOf(sequence);
       };
-      await judgeStream({ info, timeOf: ask }, expectEnds(ends));
+      await evaluateStream({ info, timeOf: ask }, expectEnds(ends));
       return asked;
     };
     const anyTells = { ...noted, storedBy: at(100) };
@@ -137,14 +137,14 @@ describe("a stream that is judged by its backup", () => {
       [liveStream({ 6: 906 }), "other"],
       [liveStream({ 7: 907 }), "unproven"],
     ] as const) {
-      assert.equal(await judgeStream(live, await expected(backup)), verdict, JSON.stringify(live.info.state));
+      assert.equal(await evaluateStream(live, await expected(backup)), verdict, JSON.stringify(live.info.state));
     }
   });
 
   it("is not another one because of its times, if its messages were published again", async () => {
     const republished = await expected(backup, { mayHaveNewTimes: true });
-    assert.equal(await judgeStream(liveStream({ 1: 901, 5: 905 }, 6), republished), "unproven");
-    assert.equal(await judgeStream(liveStream(backup, 6), republished), "back");
+    assert.equal(await evaluateStream(liveStream({ 1: 901, 5: 905 }, 6), republished), "unproven");
+    assert.equal(await evaluateStream(liveStream(backup, 6), republished), "back");
   });
 
   it("is back without a message if the backup has none, or it has the backup's or a restore's creation time", async () => {
@@ -155,7 +155,7 @@ describe("a stream that is judged by its backup", () => {
       [expected(backup, { created: [at(500)] }, at(1)), "back"],
       [expected(backup, { created: [at(400)] }, at(1)), "unproven"],
     ] as const) {
-      assert.equal(await judgeStream(liveStream({}, 6), await one), verdict);
+      assert.equal(await evaluateStream(liveStream({}, 6), await one), verdict);
     }
   });
 });

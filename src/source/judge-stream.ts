@@ -41,7 +41,7 @@ export interface ExpectedStream {
  * writes them in order. So the last message that both have decides. Servers do not always keep the time of a stream's
  * creation, so that counts only where no message does. Throws what the two arguments throw.
  */
-export async function judgeStream(live: JudgedStream, expected: ExpectedStream): Promise<Verdict> {
+export async function evaluateStream(live: JudgedStream, expected: ExpectedStream): Promise<Verdict> {
   const { state, created } = live.info;
   const isSame = async (sequence: number): Promise<boolean | undefined> => {
     const isShared = sequence >= Math.max(1, state.first_seq) && sequence <= expected.lastSequence;

@@ -252,11 +252,11 @@ export interface StreamSource extends MessageSource {
 /** Presents a stream at one moment to code that also reads archives. Throws the repository's read errors. */
 export async function streamSource(repository: Repository, state: StreamState): Promise<StreamSource> {
   const reader = await StreamReader.open(repository, state);
-  return { ...sourceOf(reader), warnings: momentWarnings(state, reader) };
+  return { ...toMessageSource(reader), warnings: momentWarnings(state, reader) };
 }
 
 /** The messages of a reader, or only those with some sequences. */
-export const sourceOf = (reader: StreamReader, only?: SequenceRanges): MessageSource => ({
+export const toMessageSource = (reader: StreamReader, only?: SequenceRanges): MessageSource => ({
   name: keyOf(reader.record),
   config: reader.record.config,
   isPart: only !== undefined,

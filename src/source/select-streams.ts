@@ -12,7 +12,7 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { suspectedList } from "../text/comma-list.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
-import { readMoment, type StreamState, statesOf } from "./choose-state.ts";
+import { readStatesAt, type StreamState, statesOf } from "./choose-state.ts";
 import { type BackupCommand, backupExpiredError } from "./expired-streams.ts";
 
 export interface StreamSelection extends Moment {
@@ -39,9 +39,9 @@ export interface StreamMatches {
 /** A similar name would be a dangerous suggestion here: it is that of another tenant. */
 async function refuseExpectedDeletion(repository: Repository, name: string): Promise<void> {
   const releases = await readReleases(repository);
-  if (!releases.some((release) => release.isExpectedDeletion && isNamed(release, name))) return;
+  if (!releases.some((release) => release.isExpectedDeletion && matchesStreamName(release, name))) return;
   const backups = await lastBackups(repository, await repository.snapshots());
-  if (![...backups.values()].some(({ entry }) => isNamed(entry, name))) {
+  if (![...backups.values()].some(({ entry }) => matchesStreamName(entry, name))) {
     throw new RelightError("STREAM_NOT_FOUND", `stream ${name} was deleted as expected, and no backups of it remain`, {
       hint: "Check for an off-site copy with longer retention. The stream's backups in this repository have expired.",
     });
@@ -71,14 +71,14 @@ export async function matchStreams(
   repository: Repository,
   { streams: typed, onGone, withGone, withSafety = withGone, ...moment }: StreamSelection,
 ): Promise<StreamMatches> {
-  const { states: byKey, expired } = await readMoment(repository, { ...moment, withSafety });
+  const { states: byKey, expired } = await readStatesAt(repository, { ...moment, withSafety });
   const states = [...byKey.values()];
   const known = [...states.map(({ entry }) => entry), ...expired];
   const names = await withAccountKeys(repository, typed, known);
   for (const name of names) {
-    if (known.some((entry) => isNamed(entry, name))) continue;
+    if (known.some((entry) => matchesStreamName(entry, name))) continue;
     const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
-    if (saved.some(({ entry }) => isNamed(entry, name))) {
+    if (saved.some(({ entry }) => matchesStreamName(entry, name))) {
       throw new RelightError("STREAM_NOT_FOUND", `stream ${name} exists only in a safety backup`, {
         hint: hintWith`Specify the snapshot ID of the safety backup. List the snapshots with: ${suggested`relight snapshots`}`,
       });
@@ -95,7 +95,7 @@ export async function matchStreams(
   const isMeant = (entry: ExpiredEntry, includesGone = false): boolean => {
     const isIncluded = includesGone || entry.vanishedAt === null;
     if (names.length === 0) return isIncluded;
-    return names.some((name) => isNamed(entry, name) && (isIncluded || !isPattern(name)));
+    return names.some((name) => matchesStreamName(entry, name) && (isIncluded || !isPattern(name)));
   };
   const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
   if (!withGone && names.length === 0 && gone.length > 0) onGone?.(gone);
@@ -115,7 +115,8 @@ async function reportExpired(
   selection: StreamSelection,
 ): Promise<void> {
   const { onExpired, backupCommand } = selection;
-  const isRequired = (stream: StreamName): boolean => names.some((name) => !isPattern(name) && isNamed(stream, name));
+  const isRequired = (stream: StreamName): boolean =>
+    names.some((name) => !isPattern(name) && matchesStreamName(stream, name));
   const [first, ...others] = onExpired && states.length > 0 ? expired.filter(isRequired) : expired;
   if (first) throw await backupExpiredError(repository, [first, ...others], selection, backupCommand);
   if (expired.length > 0) onExpired?.(expired.map(({ account, stream }) => ({ account, stream })));
@@ -171,7 +172,7 @@ function inOneAccount<Match extends { readonly entry: StreamName }>(
 }
 
 /** `name`: "ORDERS", "APP/ORDERS", or a pattern such as "KV_*" or "APP/*". */
-export const isNamed = (entry: Pick<StreamEntry, "account" | "stream">, name: string): boolean =>
+export const matchesStreamName = (entry: Pick<StreamEntry, "account" | "stream">, name: string): boolean =>
   entry.stream === name || keyOf(entry) === name || (name.includes("*") && streamMatcher([name])(entry));
 
 /** A sentence for each name that matches no stream, but nearly does. Other names may be meant for later streams. */
@@ -180,7 +181,7 @@ export function nearMisses(
   streams: readonly Pick<StreamEntry, "account" | "stream">[],
 ): readonly string[] {
   return names.flatMap((name) => {
-    if (streams.some((entry) => isNamed(entry, name))) return [];
+    if (streams.some((entry) => matchesStreamName(entry, name))) return [];
     if (suspectedList(name)) return `no stream matches "${name}"; specify each name or pattern separately`;
     if (streams.some(({ account }) => account === name)) {
       return `no stream matches "${name}"; for all streams of that account, use '${name}/*'`;

@@ -1,7 +1,7 @@
 import type { Repository } from "../repository/repository.ts";
 import { isOtherBranch, type StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { inParallel } from "../system/in-parallel.ts";
-import { unlessUnreadable } from "./bases-at.ts";
+import { ignoreUnreadableBase } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
@@ -26,7 +26,7 @@ export async function withRecreated(repository: Repository, states: States): Pro
       if (createdMs <= Date.parse(seenAt(earlier)) || !isOtherBranch(earlier, later)) return;
       found.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
     } catch (error) {
-      unlessUnreadable(error);
+      ignoreUnreadableBase(error);
     }
   });
   return found;

@@ -9,7 +9,7 @@ import {
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { countText, timeText } from "../text/text.ts";
-import { aheadMsOf, noticedMs, unlessUnreadable } from "./bases-at.ts";
+import { aheadMsOf, ignoreUnreadableBase, noticedMs } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = readonly (readonly [string, StreamState])[];
@@ -37,7 +37,7 @@ export async function withRestores(repository: Repository, states: States, searc
     const { entry, until, seenUntil } = state;
     const look = looks[index] ?? entry;
     const restores = since(look).filter((one) => !one.isElsewhere && !onlyPublishes(one) && one.at > look.takenAt);
-    const record = restores.length > 0 && (await repository.readRecord(entry.record).catch(unlessUnreadable));
+    const record = restores.length > 0 && (await repository.readRecord(entry.record).catch(ignoreUnreadableBase));
     if (!record) return [key, state];
     // The record of a restore has the store's time, and the moment the server's.
     const aheadMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
@@ -67,7 +67,7 @@ export async function withRestores(repository: Repository, states: States, searc
 
 /** The restores after this are of interest. The first backup since a restore shows a moment only together with that. */
 async function lastLook(repository: Repository, { entry, seenUntil }: StreamState): Promise<StreamEntry> {
-  const record = seenUntil ? await repository.readRecord(entry.record).catch(unlessUnreadable) : undefined;
+  const record = seenUntil ? await repository.readRecord(entry.record).catch(ignoreUnreadableBase) : undefined;
   const [{ restoredAt, takenAt = entry.takenAt } = {}] = record?.before ?? [];
   return restoredAt ? { ...entry, takenAt } : entry;
 }
@@ -80,7 +80,7 @@ async function broughtBy(
 ): Promise<StreamState | undefined> {
   const lastMs = Date.parse(after.lastTime);
   const named = backups.length === 1 ? await stateAt(Date.parse(backups[0] ?? "")) : undefined;
-  const record = named && (await repository.readRecord(named.entry.record).catch(unlessUnreadable));
+  const record = named && (await repository.readRecord(named.entry.record).catch(ignoreUnreadableBase));
   const isWhole = record && (Date.parse(record.state.last_ts) >= lastMs || record.through === after.lastSequence);
   return isWhole ? named : await stateAt(lastMs + 1);
 }

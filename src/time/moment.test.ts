@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { timeIn } from "../repository/snapshots/times.ts";
-import { clockText, localTimeText, type Moment, momentText, readMoment } from "./moment.ts";
+import { clockText, localTimeText, type Moment, momentText, tryParseMoment } from "./moment.ts";
 import { zoneNamed } from "./time-zone.ts";
 
 const berlin = zoneNamed("Europe/Berlin");
 const noon = "2026-12-18T14:30:00Z";
-const read = (text: string, now = noon): Moment | undefined => readMoment(text, new Date(now), berlin);
+const read = (text: string, now = noon): Moment | undefined => tryParseMoment(text, new Date(now), berlin);
 const utc = (text: string, now = noon): string | undefined => read(text, now)?.time.toISOString().slice(0, 16);
 
 describe("a typed time", () => {
@@ -33,7 +33,7 @@ describe("a typed time", () => {
     const endings = ["", "T03:10", "T03:10:05.123", " 03:10:05", "T24:00", "T03:10-08:00", " 03:10 EST", " 3:10 PM"];
     for (const ending of [...endings, " 03:10:05 +0000 UTC", " 03:10 GMT+0100", "t03:10:05z", " UTC", "Z"]) {
       for (const text of [`2026-07-18${ending}`, `2026-12-18${ending}`]) {
-        assert.deepEqual(readMoment(text)?.time, new Date(text), text);
+        assert.deepEqual(tryParseMoment(text)?.time, new Date(text), text);
       }
     }
   });
@@ -80,6 +80,6 @@ describe("a typed time", () => {
       momentText(time, new Date("2026-07-18T03:15:00Z"), berlin),
       "2026-07-18 05:05:00 +02:00 local time, 2026-07-18 03:05:00 UTC (10 minutes ago)",
     );
-    for (const text of [clockText(time), localTimeText(time)]) assert.deepEqual(readMoment(text)?.time, time);
+    for (const text of [clockText(time), localTimeText(time)]) assert.deepEqual(tryParseMoment(text)?.time, time);
   });
 });

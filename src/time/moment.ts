@@ -19,7 +19,7 @@ export const momentExamples = '"10m ago", 2h, 14:02, "yesterday 14:00", now or 2
  * The one parser of times; docs/browsing.md and docs/design/repository.md list what it takes. Returns undefined for
  * other text. `local` is the zone of a time that names none.
  */
-export function readMoment(typed: string, now = new Date(), local = localZone): Moment | undefined {
+export function tryParseMoment(typed: string, now = new Date(), local = localZone): Moment | undefined {
   if (typed.length > 100) return undefined;
   const text = typed.trim().replace(/\s+/g, " ");
   const parts = calendarPattern.exec(text)?.groups;
@@ -31,7 +31,7 @@ export function readMoment(typed: string, now = new Date(), local = localZone): 
 
 /** The same, but throws USAGE. */
 export function requireMoment(text: string): Moment {
-  const moment = readMoment(text);
+  const moment = tryParseMoment(text);
   if (moment) return moment;
   throw new RelightError("USAGE", `invalid time "${text}": expected a value such as ${momentExamples}`);
 }

@@ -6,7 +6,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";
-import { streamKey } from "../../src/formats/filestore/highway-keys.ts";
+import { streamHashKey } from "../../src/formats/filestore/highway-keys.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
 import { restoreStreams } from "../support/flat-restores.ts";
@@ -130,7 +130,7 @@ async function renameInIndex(path: string): Promise<void> {
   const at = bytes.indexOf("$KV.b.k3");
   assert.ok(at > 0);
   bytes.write("$KV.b.x3", at);
-  const hash = new HighwayHash(streamKey("KV_b"));
+  const hash = new HighwayHash(streamHashKey("KV_b"));
   hash.update(bytes.subarray(0, bytes.length - 8));
   bytes.writeBigUInt64LE(hash.digest(), bytes.length - 8);
   await writeFile(path, bytes);

@@ -4,7 +4,7 @@ import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { RepositoryJournal } from "../../src/restore/journal/repository-journal.ts";
 import { mergePlanText, mergeResultText } from "../../src/restore/merge/report/merge-report.ts";
 import { blockPublishers } from "../../src/restore/swap/block-publishers.ts";
-import { planSteps } from "../../src/web/server/changes/restore-steps.ts";
+import { describePlanSteps } from "../../src/web/server/changes/restore-steps.ts";
 import { fetchMessages } from "../support/pull.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
@@ -54,7 +54,9 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const { plan } = await scene.undo({ dryRun: true });
     const planned = mergePlanText(plan ?? assert.fail(), plan?.merge ?? assert.fail());
     assert.match(planned, /Restored messages will arrive after newer messages.*--keep-order/s);
-    assert.ok(planSteps(plan ?? assert.fail(), "").includes("Restored messages will arrive after newer messages."));
+    assert.ok(
+      describePlanSteps(plan ?? assert.fail(), "").includes("Restored messages will arrive after newer messages."),
+    );
     assert.doesNotMatch(planned, /will be redelivered/);
 
     const last = await scene.publish(1);

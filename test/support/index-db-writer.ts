@@ -1,5 +1,5 @@
 import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";
-import { streamKey } from "../../src/formats/filestore/highway-keys.ts";
+import { streamHashKey } from "../../src/formats/filestore/highway-keys.ts";
 
 export interface TestBlock {
   readonly number: number;
@@ -52,7 +52,7 @@ export function indexDb(stream: string, index: TestIndex): Uint8Array {
     if (deleted.length > 0) bytes.push(...deletedMap(deleted, index.mapVersion));
   }
   bytes.push(...uvarint(blocks.at(-1)?.number ?? 0), ...u64(index.lastChecksum ?? 0n));
-  const hash = new HighwayHash(streamKey(stream));
+  const hash = new HighwayHash(streamHashKey(stream));
   hash.update(Uint8Array.from(bytes));
   return Uint8Array.from([...bytes, ...u64(hash.digest())]);
 }

@@ -1,6 +1,6 @@
 import { extract } from "tar-stream";
 import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";
-import { checksumText, streamKey } from "../../src/formats/filestore/highway-keys.ts";
+import { checksumText, streamHashKey } from "../../src/formats/filestore/highway-keys.ts";
 import { Kernels } from "../../src/formats/kernels/kernels.ts";
 import { S2Decoder } from "../../src/formats/s2/s2-decoder.ts";
 import { S2Encoder, type S2EncoderOptions } from "../../src/formats/s2/s2-encoder.ts";
@@ -61,7 +61,7 @@ export function tarOf(entries: readonly TestEntry[]): Uint8Array {
 export function metaEntries(stream: string, config: Readonly<Record<string, unknown>> = {}): TestEntry[] {
   const meta = { Created: "2026-01-02T03:04:05.678901234Z", name: stream, subjects: [">"], ...config };
   const content = encoder.encode(JSON.stringify(meta));
-  const hash = new HighwayHash(streamKey(stream));
+  const hash = new HighwayHash(streamHashKey(stream));
   hash.update(content);
   return [
     { name: "meta.inf", content },

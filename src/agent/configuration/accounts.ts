@@ -25,7 +25,7 @@ export const withoutUsers = (servers: string): string =>
   servers.replace(/(^|,)(\s*(?:[a-z]+:\/\/)?)(?:(?!:\/\/)[^@]|@(?=[^,]*@))*@/gi, "$1$2");
 
 /** The accounts that the file names. Notes what is wrong with them in `text`. `mayLack`: it need not name one. */
-export function accountsOf(
+export function parseAccountSettings(
   given: Given,
   text: ConfigurationText,
   { mayLack = false } = {},

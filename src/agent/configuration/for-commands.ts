@@ -15,7 +15,7 @@ import {
   streamRetentionKeys,
 } from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
-import { copyPolicy, repositoryPolicy, retentionIsOffText, rulesIn } from "./retention.ts";
+import { copyPolicy, parseKeepRules, repositoryPolicy, retentionIsOffText } from "./retention.ts";
 import { copyRepositoryOf, exceptionsOf, type RepositorySettings, repositoryOf } from "./settings.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
@@ -77,5 +77,5 @@ export function readRetention(text: ConfigurationText, isCopy: (address: string)
   text.throwFaults();
   const copy = [...(values.copies?.values() ?? [])].find(({ repository }) => isCopy(repository));
   if (copy) return copyPolicy(values, copy, { isRetentionOn }) ?? null;
-  return isRetentionOn || rulesIn(values.retention) ? repositoryPolicy(values) : null;
+  return isRetentionOn || parseKeepRules(values.retention) ? repositoryPolicy(values) : null;
 }

@@ -3,7 +3,7 @@ interface Renamable {
 }
 
 /** The documented name of a key, and its former name if it has one. Case and separators are ignored in both. */
-export const namesOf = (name: string, { formerName }: Renamable): readonly string[] =>
+export const keySpellings = (name: string, { formerName }: Renamable): readonly string[] =>
   formerName === undefined ? [name] : [name, formerName];
 
 /**

@@ -1,7 +1,7 @@
 import { isMap, isScalar, isSeq, Scalar } from "yaml";
 import { parseWrittenDuration } from "../../time/duration.ts";
 import { type ConfigurationText, nameOf, plainly } from "./configuration-text.ts";
-import { aliasPattern, namesOf } from "./key-names.ts";
+import { aliasPattern, keySpellings } from "./key-names.ts";
 import { unknownKey } from "./unknown-key.ts";
 import { expandVariables, showBraces, type Variables } from "./variables.ts";
 
@@ -192,7 +192,9 @@ export function section<Known extends Keys>(
   { amongOthers = false, mainKey, note }: SectionOptions<keyof Known & string> = {},
 ): Kind<Values<Known>> {
   const all = Object.entries(keys);
-  const bySpelling = new Map(all.flatMap((entry) => namesOf(...entry).map((name) => [plainly(name), entry] as const)));
+  const bySpelling = new Map(
+    all.flatMap((entry) => keySpellings(...entry).map((name) => [plainly(name), entry] as const)),
+  );
   const needed = all.filter(([, { presence }]) => presence === "required").map(([name]) => name);
   const describeMap = (written: string): string =>
     `a map, for example \`${exampleEntry(keys, mainKey ?? all[0]?.[0] ?? "", written)}\`${note ? ` (${note})` : ""}`;

@@ -20,7 +20,7 @@ export const retentionIsOffText =
 
 /** The policy of the agent's own repository. Pure. */
 export function repositoryPolicy({ retention, targets }: RetentionValues): ConfiguredPolicy {
-  return withStreamRules(withMoments(rulesIn(retention) ?? defaultRules, retention), targets);
+  return withStreamRules(withMoments(parseKeepRules(retention) ?? defaultRules, retention), targets);
 }
 
 /** A copy's own rules replace only the global ones. Undefined: the copy keeps everything. Pure. */
@@ -30,7 +30,7 @@ export function copyPolicy(
   { isRetentionOn }: { readonly isRetentionOn: boolean },
 ): ConfiguredPolicy | undefined {
   const inherited = isRetentionOn ? repositoryPolicy({ retention, targets: undefined }) : undefined;
-  const rules = rulesIn(copy) ?? inherited;
+  const rules = parseKeepRules(copy) ?? inherited;
   return rules && withStreamRules(withMoments(rules, copy), targets);
 }
 
@@ -38,13 +38,13 @@ export function copyPolicy(
 function withStreamRules(globalRules: KeepRules, targets: RetentionValues["targets"]): ConfiguredPolicy {
   const perStream = [...(targets ?? [])].flatMap(([match, { retention }]) => {
     if (retention === undefined || isEmpty(retention)) return [];
-    return { ...withMoments(rulesIn(retention) ?? globalRules, retention), match };
+    return { ...withMoments(parseKeepRules(retention) ?? globalRules, retention), match };
   });
   return perStream.length > 0 ? { ...globalRules, perStream } : globalRules;
 }
 
 /** Undefined if no key selects backups. */
-export function rulesIn(values: KeepValues): KeepRules | undefined {
+export function parseKeepRules(values: KeepValues): KeepRules | undefined {
   const rules = {
     withinMs: values.keep_within,
     last: values.keep_last,

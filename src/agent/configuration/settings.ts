@@ -7,9 +7,9 @@ import { systemClock } from "../../system/clock.ts";
 import { ambiguousUnit, dayMs, durationWords, hourMs } from "../../time/duration.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
-import { namesOf } from "./key-names.ts";
+import { keySpellings } from "./key-names.ts";
 import { type Configuration, configurationKind, keys, type When } from "./keys.ts";
-import { copyPolicy, repositoryPolicy, retentionIsOffText, rulesIn } from "./retention.ts";
+import { copyPolicy, parseKeepRules, repositoryPolicy, retentionIsOffText } from "./retention.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
 /** What the agent does: the configuration with all defaults. */
@@ -103,7 +103,7 @@ function settingsIn(text: ConfigurationText): AgentSettings {
 
 /** The value of a renamed top-level key, under either name. */
 const findValue = (text: ConfigurationText, name: "include" | "rpo"): unknown =>
-  namesOf(name, keys[name])
+  keySpellings(name, keys[name])
     .map((spelling) => text.nodeAt([spelling]))
     .find(Boolean);
 
@@ -111,7 +111,7 @@ const findValue = (text: ConfigurationText, name: "include" | "rpo"): unknown =>
 function checkRetentionInterval(retention: Configuration["retention"], text: ConfigurationText): void {
   const { every = 0 } = retention;
   const looksLikePeriod = Number.isFinite(every) && every >= 7 * dayMs;
-  if (!looksLikePeriod || rulesIn(retention)) return;
+  if (!looksLikePeriod || parseKeepRules(retention)) return;
   text.doubt(
     ["retention", "every"],
     "`every` sets how often retention runs, so daily backups are still kept for 10 years; to set the retention period, use `keep_within`",

@@ -5,7 +5,13 @@ import {
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { resolveSystemSettings } from "../../jetstream/connection/resolve-system-settings.ts";
-import { type AccountSettings, accountEnvironment, accountsOf, checkConnection, withoutUsers } from "./accounts.ts";
+import {
+  type AccountSettings,
+  accountEnvironment,
+  checkConnection,
+  parseAccountSettings,
+  withoutUsers,
+} from "./accounts.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import type { accountKeys, siteKeys } from "./keys.ts";
 import type { Values } from "./kinds.ts";
@@ -48,7 +54,7 @@ export function connectionsOf(given: Given, text: ConfigurationText): Connection
     if (given[key] !== undefined) text.wrong([key], `\`${key}\` requires \`all_accounts: true\``);
   }
   if (systemContext !== undefined) checkConnection({ context: systemContext }, "system_context", text);
-  const named = accountsOf(given, text, { mayLack: allAccounts && systemContext !== undefined });
+  const named = parseAccountSettings(given, text, { mayLack: allAccounts && systemContext !== undefined });
   const connection = named[0]?.connection;
   // Beside another way in, a server without credentials stands for no account.
   const hasOtherWay = signingKeys !== undefined || credentialsCommand !== undefined;

@@ -1,5 +1,5 @@
 import { plainly } from "./configuration-text.ts";
-import { namesOf } from "./key-names.ts";
+import { keySpellings } from "./key-names.ts";
 
 /** The keys of a section, each with those below it. */
 type KeyTree = Readonly<Record<string, { readonly kind: { readonly keys?: KeyTree }; readonly formerName?: string }>>;
@@ -55,7 +55,7 @@ function advice(plainName: string, keys: KeyTree): string {
 
 /** The documented names of the keys that match under any of their names. */
 const findKeys = (keys: KeyTree, matches: (plainName: string) => boolean): readonly string[] =>
-  Object.entries(keys).flatMap(([name, key]) => (namesOf(name, key).map(plainly).some(matches) ? [name] : []));
+  Object.entries(keys).flatMap(([name, key]) => (keySpellings(name, key).map(plainly).some(matches) ? [name] : []));
 
 const findParents = (keys: KeyTree, plainName: string): readonly string[] =>
   Object.entries(keys)

@@ -4,9 +4,9 @@ import {
   type Alarm,
   type AlarmChanges,
   causedBy,
+  describeOverdueWork,
   failureOf,
   isSeenByAgent,
-  overdue,
   type RaisedAlarm,
 } from "../../maintenance/overview/alarm.ts";
 import { alarmChanges, namedAlarm, withoutExplained } from "../../maintenance/overview/alarms.ts";
@@ -17,7 +17,7 @@ import { endsWithin } from "../../system/ends-within.ts";
 import type { AgentAccount } from "../agent-accounts.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import type { JobContext } from "../job-context.ts";
-import { RestoreNews } from "../restore-news.ts";
+import { RestoreLogger } from "../restore-news.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
 import { foldChanges, foldIncidents, markTogether } from "./fold-alarms.ts";
@@ -33,7 +33,7 @@ export class AlarmRound {
   readonly #watch: ClusterWatch | undefined;
   readonly #service: AlarmService;
   /** Told here, so that a restore is in the log before the end of its alarm. */
-  readonly #restores: RestoreNews;
+  readonly #restores: RestoreLogger;
   /** The open alarms; undefined: the repository has not been read yet. */
   #lasting: readonly RaisedAlarm[] | undefined;
   /** Alarms that have ended since the last report. */
@@ -47,7 +47,7 @@ export class AlarmRound {
     this.#context = context;
     this.#watch = watch;
     this.#began = context.clock.monotonic();
-    this.#restores = new RestoreNews(context.report);
+    this.#restores = new RestoreLogger(context.report);
     const publish = async (subject: string, message: string): Promise<void> => {
       if (context.settings.site?.allAccounts) return await publishOnce(context, context.settings)(subject, message);
       const { api } = await context.accounts.session(context, context.accounts.all[0] as AgentAccount);
@@ -152,7 +152,7 @@ export class AlarmRound {
     const failure = trouble ? failureOf(trouble) : failures?.backup;
     const words = failure
       ? causedBy("backups have stopped because the repository is unavailable", failure)
-      : overdue(
+      : describeOverdueWork(
           "the agent cannot detect overdue backups because it failed to save its RPO settings to the repository",
           failures?.reports,
           failures ?? {},

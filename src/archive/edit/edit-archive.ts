@@ -8,7 +8,7 @@ import { archiveName, backupJsonName, formatBackupJson } from "../../formats/dir
 import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
 import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { type KeyFile, keyFileHint, Obfuscator } from "../../formats/edit/obfuscator.ts";
-import { stateOf } from "../../formats/edit/stream-editor.ts";
+import { stateFromCounts } from "../../formats/edit/stream-editor.ts";
 import { savedText } from "../../formats/json/read-edited-json.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -115,7 +115,7 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
     );
   }
   const { firstSequence, consumers } = done.report;
-  const state = { ...stateOf(done.report), first_seq: firstSequence, consumer_count: consumers.length };
+  const state = { ...stateFromCounts(done.report), first_seq: firstSequence, consumer_count: consumers.length };
   const json = formatBackupJson({ config: plan.config, state });
   await writeDurably(join(staged.path, backupJsonName), json);
   const manifest = editedManifest({

@@ -3,7 +3,7 @@ import { firstNumbers } from "../../formats/subjects/first-numbers.ts";
 import { SubjectTable } from "../../formats/subjects/subject-table.ts";
 import { namingFile } from "../prove-archive.ts";
 import type { StoredStream } from "../read-backup.ts";
-import { type Gaps, gapsOf } from "./gaps.ts";
+import { findArchiveGaps, type Gaps } from "./gaps.ts";
 import { checkArchive, scanArchive } from "./scan-archive.ts";
 
 export interface ArchiveOverview {
@@ -59,5 +59,5 @@ export async function archiveOverview(
       }
     },
   };
-  return { report, subjects, gaps: gapsOf(report) };
+  return { report, subjects, gaps: findArchiveGaps(report) };
 }

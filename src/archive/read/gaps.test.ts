@@ -5,7 +5,7 @@ import { inspectArchive } from "../../../test/support/read-messages.ts";
 import { metaEntries, packS2 } from "../../../test/support/test-archive.ts";
 import { blk, erased, idx, index, inspect, lastChecksum, range, tomb } from "../../../test/support/v1-entries.ts";
 import { packReport, unpackReport } from "../check/check-protocol.ts";
-import { gapsOf } from "./gaps.ts";
+import { findArchiveGaps } from "./gaps.ts";
 
 const reasons = { reasons: true } as const;
 
@@ -42,21 +42,25 @@ describe("the gaps of an archive", () => {
         { first: 35, last: 35, reasons: { deleted: 1 } },
       ],
     };
-    assert.deepEqual(gapsOf(report), gaps);
-    assert.deepEqual(gapsOf(unpackReport(structuredClone(packReport(report)))), gaps, "from another thread too");
+    assert.deepEqual(findArchiveGaps(report), gaps);
+    assert.deepEqual(
+      findArchiveGaps(unpackReport(structuredClone(packReport(report)))),
+      gaps,
+      "from another thread too",
+    );
   });
 
   it("of 2.9 get their reasons from its indexes", () => {
     const block = blk(1, range(1, 10));
     const facts = { first: 1, last: 10, deleted: [4, 5], bytes: 1, checksum: lastChecksum(block) };
     const report = inspect([...metaEntries("S"), idx(1, facts), block], reasons);
-    assert.deepEqual(gapsOf(report).largest, [{ first: 4, last: 5, reasons: { removed: 2 } }]);
+    assert.deepEqual(findArchiveGaps(report).largest, [{ first: 4, last: 5, reasons: { removed: 2 } }]);
   });
 
   it("have no known reasons in a v2 archive, and include the end of the stream", () => {
     const messages = [1, 2, 5].map((sequence) => ({ sequence }));
     const report = inspectArchive(packS2(archiveV2({ messages, state: { last_seq: 9 } })));
-    assert.deepEqual(gapsOf(report), {
+    assert.deepEqual(findArchiveGaps(report), {
       count: 2,
       sequences: 6,
       reasons: { unknown: 6 },
@@ -76,7 +80,7 @@ describe("the gaps of an archive", () => {
       return sequence;
     });
     const report = inspect([...metaEntries("S"), blk(1, sequences)], reasons);
-    const { count, sequences: all, largest, reasons: why } = gapsOf(report);
+    const { count, sequences: all, largest, reasons: why } = findArchiveGaps(report);
     assert.deepEqual([count, all, why], [100, 5050, { absent: 5050 }]);
     assert.deepEqual(
       largest.map(({ first, last }) => last - first + 1),
@@ -86,6 +90,6 @@ describe("the gaps of an archive", () => {
 
   it("do not exist in an empty stream, whatever its last sequence", () => {
     const report = inspect([...metaEntries("S"), blk(1, [tomb(77)])], reasons);
-    assert.deepEqual(gapsOf(report), { count: 0, sequences: 0, reasons: {}, largest: [] });
+    assert.deepEqual(findArchiveGaps(report), { count: 0, sequences: 0, reasons: {}, largest: [] });
   });
 });

@@ -33,7 +33,7 @@ const shownGaps = 10;
 const bySize = (a: Run, b: Run): number => b.last - b.first - (a.last - a.first);
 
 /** Finds the gaps of an archive. Pure. */
-export function gapsOf({ live, lastSequence, gone, format }: ArchiveReport): Gaps {
+export function findArchiveGaps({ live, lastSequence, gone, format }: ArchiveReport): Gaps {
   let [count, sequences, before] = [0, 0, 0];
   const largest: Run[] = [];
   const add = (first: number, last: number): void => {

@@ -5,7 +5,7 @@ import { MessageFilter } from "../../formats/edit/message-filter.ts";
 import type { StreamEnd } from "../../formats/edit/stream-editor.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { readAhead } from "../../system/files/read-in-turns.ts";
+import { readFileAhead } from "../../system/files/read-in-turns.ts";
 import { formatOf } from "../format-of.ts";
 import { outlineOf } from "../outline-of.ts";
 import { namingFile, sameAsProven } from "../prove-archive.ts";
@@ -66,7 +66,7 @@ export async function* readBatches(
   );
   const end = (): StreamEnd => ({ lastSequence, lastTime: reader.lastTime });
   try {
-    for await (const piece of readAhead(stored.archive, Math.min(1024 * 1024, Math.max(1, stored.archiveBytes)))) {
+    for await (const piece of readFileAhead(stored.archive, Math.min(1024 * 1024, Math.max(1, stored.archiveBytes)))) {
       read += piece.length;
       options.onRead?.(read);
       for (let at = 0; at < piece.length; at += stepBytes) {

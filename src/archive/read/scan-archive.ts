@@ -4,7 +4,7 @@ import { LiveReader } from "../../formats/archive/live-reader.ts";
 import { problemsSinceStart, stateAtStart } from "../../formats/archive/losses-at-start.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
-import { readAhead } from "../../system/files/read-in-turns.ts";
+import { readFileAhead } from "../../system/files/read-in-turns.ts";
 import { ArchiveCheck, type CheckedArchive } from "../check/archive-check.ts";
 import { limitedReport } from "../prove-archive.ts";
 import type { StoredStream } from "../read-backup.ts";
@@ -30,7 +30,7 @@ export async function scanArchive(
   const live = report.format === "v1" ? report.live.ranges : undefined;
   const reader = new LiveReader({ live }, { messages });
   let read = 0;
-  for await (const piece of readAhead(stored.archive, Math.min(1024 * 1024, Math.max(1, stored.archiveBytes)))) {
+  for await (const piece of readFileAhead(stored.archive, Math.min(1024 * 1024, Math.max(1, stored.archiveBytes)))) {
     signal?.throwIfAborted();
     reader.push(piece);
     await room?.();

@@ -18,7 +18,7 @@ export async function findValue(
   signal?: AbortSignal,
 ): Promise<ArchivedMessage> {
   let found: ArchivedMessage | undefined;
-  const select = selectionOf(source, wanted);
+  const select = selectionForValue(source, wanted);
   for await (const messages of copiedMessages(source.read, { select, signal })) found = messages.at(-1) ?? found;
   const what = "name" in wanted ? `"${wanted.name}"` : `message ${wanted.sequence}`;
   if (!found) throw new RelightError("MESSAGE_NOT_FOUND", `${what} not found in ${source.name}`);
@@ -55,7 +55,7 @@ export const isDeletion = (message: ArchivedMessage): boolean =>
   isKeyMarker(message.headers) || (message.subject.startsWith("$O.") && objectDescription(message)?.deleted === true);
 
 /** The messages of what was asked for. Throws USAGE for a name where the stream is no bucket. Pure. */
-export function selectionOf({ name: source, config }: MessageSource, wanted: WantedValue): MessageSelection {
+export function selectionForValue({ name: source, config }: MessageSource, wanted: WantedValue): MessageSelection {
   if ("sequence" in wanted) return { firstSequence: wanted.sequence, lastSequence: wanted.sequence };
   const kind = config && bucketKind(config);
   if (!kind) {

@@ -5,7 +5,7 @@ import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/arch
 import { archiveName } from "../../formats/directory/backup-json.ts";
 import { ArchiveSalvage } from "../../formats/salvage/archive-salvage.ts";
 import type { SalvageKnowledge, SalvageReport } from "../../formats/salvage/salvage-report.ts";
-import { readAhead } from "../../system/files/read-in-turns.ts";
+import { readFileAhead } from "../../system/files/read-in-turns.ts";
 import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { fileSystemError } from "../../system/files/staged-directory.ts";
 import { type OpenedArchive, openArchive } from "../open-archive.ts";
@@ -69,7 +69,7 @@ async function run(
   signal: AbortSignal | undefined,
 ): Promise<SalvageReport> {
   const salvage = new ArchiveSalvage(factsBeside(stored), write);
-  for await (const piece of readAhead(stored.archive, 1024 * 1024)) {
+  for await (const piece of readFileAhead(stored.archive, 1024 * 1024)) {
     signal?.throwIfAborted();
     salvage.push(piece);
   }

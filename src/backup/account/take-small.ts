@@ -9,7 +9,7 @@ import { snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { currentDate } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
-import { judgeBackup } from "../stream/judge-backup.ts";
+import { evaluateBackup } from "../stream/judge-backup.ts";
 import { lacksConsumers, listedConsumers } from "../stream/listed-consumers.ts";
 import type { ReceiveOptions } from "../stream/receive-archive.ts";
 import type { Taken } from "../stream/take-proven-archive.ts";
@@ -77,7 +77,7 @@ export async function takeSmall(
   const inspector = new ArchiveInspector({ streamName: stream }, taskKernels());
   inspector.push(archive);
   const report = inspector.end();
-  const verdict = judgeBackup({ before: listed, after, state, report });
+  const verdict = evaluateBackup({ before: listed, after, state, report });
   if (!verdict.complete || after === undefined || lacksConsumers(report, consumers)) return undefined;
   options.onEvent?.({
     kind: "progress",

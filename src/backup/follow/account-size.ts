@@ -3,7 +3,7 @@ import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 
 /** What a stream adds to the size of its account. */
-export const sizeOf = ({ config, state }: Pick<StreamInfo, "config" | "state">): number =>
+export const streamUsageBytes = ({ config, state }: Pick<StreamInfo, "config" | "state">): number =>
   state.bytes * Math.max(1, config.num_replicas ?? 1);
 
 /**

@@ -1,6 +1,6 @@
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Clock } from "../../system/clock.ts";
 
@@ -15,7 +15,7 @@ export async function askLeader(clock: Clock, { api }: Session, stream: string, 
   const until = clock.monotonic() + (insists ? api.timeoutMs : 0);
   const ask = (): Promise<void> =>
     api.streamInfo(stream).then((info) => {
-      if (isLed(info)) resolve(info);
+      if (isLeaderResponse(info)) resolve(info);
       else if (clock.monotonic() >= until) reject(silentStream(stream, "no stream leader"));
     }, reject);
   // Unlike `until`, this does not wait for the answer that may be lost.

@@ -10,14 +10,14 @@ const justNowMs = 2_500;
 /** Streams whose consumers are asked in one second. */
 const mostConsumerLists = 50;
 
-export const newestFirst = (a: FollowedStream, b: FollowedStream): number =>
+export const byLatestActivity = (a: FollowedStream, b: FollowedStream): number =>
   a.activity.at === b.activity.at ? 0 : b.activity.at - a.activity.at;
 
 /** Streams that have just had messages do not wait for a list. `now`: by the monotonic clock. */
 export function wakeRecent(streams: Iterable<FollowedStream>, now: number): void {
   const recent = [...streams].filter(({ activity, feed }) => now - activity.at < (feed.tail ? justNowMs : quietMs));
   const polledFirst = (a: FollowedStream, b: FollowedStream): number => +a.feed.hasTail - +b.feed.hasTail;
-  for (const stream of recent.sort(newestFirst).sort(polledFirst).slice(0, mostAskedByName)) stream.wake();
+  for (const stream of recent.sort(byLatestActivity).sort(polledFirst).slice(0, mostAskedByName)) stream.wake();
 }
 
 /** Asks for the consumers that have waited longest. Never rejects. */

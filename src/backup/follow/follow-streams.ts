@@ -6,7 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { type Context, clockOf, type EndlessContext } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { isSelected } from "../repository/account-streams.ts";
-import { withKeys } from "../repository/accounts-of-run.ts";
+import { resolvePatternAccounts } from "../repository/accounts-of-run.ts";
 import {
   backupToRepository,
   type RepositoryBackup,
@@ -20,7 +20,7 @@ import { Follower } from "./follower.ts";
 import { FollowerAudit } from "./follower-audit.ts";
 import type { FollowerOptions } from "./follower-options.ts";
 import { leftForLater } from "./large-streams.ts";
-import { showSite, watchSite } from "./site-watch.ts";
+import { passSiteToFollower, watchSite } from "./site-watch.ts";
 import { laneBytes } from "./waiting-snapshots.ts";
 
 export interface Connected {
@@ -113,7 +113,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
       unreachable: "survey" in connected ? undefined : connected.unreachable,
     });
     sessions = connected.sessions;
-    selection = withKeys(options, backup.names);
+    selection = resolvePatternAccounts(options, backup.names);
     expectPurges.splice(0, expectPurges.length, ...(selection.expectPurges ?? []));
     last = backup;
     onSnapshot(backup);
@@ -148,7 +148,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
       };
       // The streams of those accounts are then named with this failure.
       if (hasLostServers()) await follower.beside(undefined, reconnect).catch(() => {});
-      if (site) await showSite(site, follower, ending);
+      if (site) await passSiteToFollower(site, follower, ending);
     },
   });
   const regular = async (): Promise<void> => {

@@ -1,7 +1,7 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { listReachableStreams } from "../../jetstream/reachable-streams.ts";
@@ -11,12 +11,12 @@ import { clockOf } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { hasGaps } from "../repository/live-messages.ts";
-import { AccountSize, type Size, sizeOf } from "./account-size.ts";
+import { AccountSize, type Size, streamUsageBytes } from "./account-size.ts";
 import { AccountStanding } from "./account-standing.ts";
 import { hearAdvisories } from "./advisories.ts";
 import type { ConfirmedServers } from "./confirmed-servers.ts";
 import { hearUpdates } from "./consumer-limits.ts";
-import { askConsumers, newestFirst, wakeRecent } from "./due-streams.ts";
+import { askConsumers, byLatestActivity, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace, promisedMs } from "./list-pace.ts";
@@ -312,7 +312,7 @@ export class FollowedAccount {
     if (this.#isStoreAway) return;
     const due = among.filter((stream) => stream.isDue && !stepped.has(stream));
     for (const stream of due) stepped.add(stream);
-    await inParallel(due.sort(newestFirst), atOnce, (stream) => this.#step(stream));
+    await inParallel(due.sort(byLatestActivity), atOnce, (stream) => this.#step(stream));
   }
 
   async #step(stream: FollowedStream): Promise<void> {
@@ -324,7 +324,7 @@ export class FollowedAccount {
       this.standing.stepped(stream, began, error);
       this.#options.onTrouble(name, error);
       if (error) return;
-      this.#sizes.set(name, sizeOf(stream.info));
+      this.#sizes.set(name, streamUsageBytes(stream.info));
       // A step that has missed its next second does not wait for the one after.
       const isLate = ticks !== this.#ticks;
       // The step may have closed its consumer, and values are missed until the next one is open.
@@ -348,7 +348,7 @@ export class FollowedAccount {
         const info = infos.get(name);
         if (info) stream.feed.backlog.see(info.state);
         stream.notice(session, info, asked);
-        if (info && isLed(info) && !stream.end && !stream.isDue && !stream.isStepping)
+        if (info && isLeaderResponse(info) && !stream.end && !stream.isDue && !stream.isStepping)
           this.standing.confirm(stream, askedAt);
       }
       this.#learn(list, askedAt);
@@ -377,7 +377,7 @@ export class FollowedAccount {
     this.listed = new Set([...streams.map(({ config }) => config.name), ...missing]);
     this.standing.listed(askedAt, list);
     this.#pace.streams = Math.max(this.listed.size, this.streams.size);
-    this.#sizes = new Map(streams.map((info) => [info.config.name, sizeOf(info)]));
+    this.#sizes = new Map(streams.map((info) => [info.config.name, streamUsageBytes(info)]));
     if (this.isConnected) this.#early.update(this.session, unknown.filter(isWaiting), mostTails - this.#tailed.size);
   }
 }

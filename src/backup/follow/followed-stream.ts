@@ -4,7 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { holderOf } from "../../jetstream/holder.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ChainEnd, Change, SeenState } from "../../repository/log/change.ts";
@@ -18,10 +18,10 @@ import { hasGaps } from "../repository/live-messages.ts";
 import type { AckWatermark } from "./ack-watermark.ts";
 import { askLeader } from "./ask-leader.ts";
 import { ConsumerPositions } from "./consumer-positions.ts";
-import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
+import { ended, extractStreamState, LiveSet, type Look } from "./live-set.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { type CutMessages, MessageBuffer } from "./message-buffer.ts";
-import { earliestTime, hasSame, isSameJson, latestTime } from "./stream-answers.ts";
+import { earliestTime, hasSame, isSameResponse, latestServerTime } from "./stream-answers.ts";
 import { StreamFeed } from "./stream-feed.ts";
 import { UncoveredAcks } from "./uncovered-acks.ts";
 
@@ -157,7 +157,7 @@ export class FollowedStream {
   /** Takes what the account's list says. Undefined: the list lacks the stream. */
   notice(session: Session, info: StreamInfo | undefined, asked: Asked): void {
     if (info) this.#noteAnswerer(session, info);
-    const hasSameConfig = isSameJson(info?.config, this.#listedConfig);
+    const hasSameConfig = isSameResponse(info?.config, this.#listedConfig);
     if (!hasSameConfig) this.#listedConfig = info?.config;
     const messages = (info?.state.last_seq ?? 0) - this.#buffer.last;
     // It gets its consumer before its first step, and that step comes before those of quiet streams.
@@ -165,7 +165,7 @@ export class FollowedStream {
     if (!info || !this.#hasSameCounts(info) || !hasSameConfig || this.feed.needsProof) this.#hasChanged = true;
     else if (!this.#hasChanged && !this.isStepping) {
       this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, asked.ms, this.#clock));
-      if (isLed(info) && info.state.last_seq <= this.#live.through) this.#confirmedAt = asked.at;
+      if (isLeaderResponse(info) && info.state.last_seq <= this.#live.through) this.#confirmedAt = asked.at;
       if (info.state.consumer_count === this.info.state.consumer_count) return;
       this.info = { ...this.info, state: info.state };
       this.consumers.wake();
@@ -208,7 +208,7 @@ export class FollowedStream {
     if (this.feed.needsProof) this.#live.doubt();
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
     const { info } = look;
-    const [from, to] = [earliestTime(info, askedMs, this.#clock), latestTime(info, this.#clock)];
+    const [from, to] = [earliestTime(info, askedMs, this.#clock), latestServerTime(info, this.#clock)];
     this.#serverAheadMs = to - askedMs;
     this.#check(session, info, read);
     const hasSameEnd = this.#buffer.last === this.#live.through && hasSame(info, this.info, ["last_seq", "last_ts"]);
@@ -235,7 +235,7 @@ export class FollowedStream {
         at,
         from: Math.min(since, to),
         to,
-        state: stateOf(info),
+        state: extractStreamState(info),
         ...messages,
         ...consumers,
         uncoveredFrom: this.uncoveredAcks.write(),
@@ -248,7 +248,7 @@ export class FollowedStream {
     } else if (cut.came.count > 0) this.#add(cut);
     if (through > before) this.activity = { at: this.#clock.monotonic(), messages: through - before };
     if (info.state.consumer_count !== this.info.state.consumer_count) this.consumers.wake();
-    this.info = { config: info.config, state: stateOf(info), created: info.created };
+    this.info = { config: info.config, state: extractStreamState(info), created: info.created };
     if (config !== this.#config) this.#listedConfig = undefined;
     this.#config = config;
     this.#writtenBefore = Math.max(this.#writtenBefore, to);

@@ -22,7 +22,7 @@ import type { Beside, FollowerOptions, Named } from "./follower-options.ts";
 import { type FollowerState, unmovedSince } from "./lagging-streams.ts";
 import { lacksError, readLastChanges } from "./last-changes.ts";
 import { LogWriter } from "./log-writer.ts";
-import { Promises } from "./promises.ts";
+import { GuaranteeReporter } from "./promises.ts";
 import { SnapshotAttempts } from "./snapshot-attempts.ts";
 import { laneBytes, WaitingSnapshots, type WaitingStream } from "./waiting-snapshots.ts";
 import { type Stall, Watchdog } from "./watchdog.ts";
@@ -56,7 +56,7 @@ export class Follower {
   readonly #state: FollowerState & { strangers: readonly Named[] };
   #watchedAt: number;
   readonly #troubled = new Set<string>();
-  readonly #promises: Promises;
+  readonly #promises: GuaranteeReporter;
   readonly #servers: ConfirmedServers;
   readonly #earlyRoom = { bytes: earlyBytes };
   /** Ends when the changes of this second are durable. */
@@ -72,7 +72,7 @@ export class Follower {
     this.#clock = clock;
     this.#offsetMs = clock.now() - clock.monotonic();
     this.#watchedAt = clock.monotonic();
-    this.#promises = new Promises(clock);
+    this.#promises = new GuaranteeReporter(clock);
     this.#servers = new ConfirmedServers(options.confirmSite, (error) => this.#trouble("the servers", error));
     this.#attempts = new SnapshotAttempts(clock);
     this.#notes = options.notes && new FollowerNotes(repository, clock, options.notes);

@@ -119,7 +119,7 @@ export class LiveSet {
     this.#exact = {
       ...exact,
       config: info.config,
-      state: stateOf(info),
+      state: extractStreamState(info),
       live: there,
       through,
       exactThrough: undefined,
@@ -135,5 +135,5 @@ export class LiveSet {
 export const ended = (reason: string, { wentBack }: Pick<ChainEnd, "wentBack"> = {}): RelightError =>
   new RelightError("HISTORY_DIVERGED", reason, { context: { wentBack } });
 
-export const stateOf = ({ state: { deleted: _deleted, ...state } }: StreamInfo): StreamInfo["state"] =>
+export const extractStreamState = ({ state: { deleted: _deleted, ...state } }: StreamInfo): StreamInfo["state"] =>
   state as StreamInfo["state"];

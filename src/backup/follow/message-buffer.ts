@@ -3,7 +3,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { Change } from "../../repository/log/change.ts";
 import type { LogSegment } from "../../repository/log/log-object.ts";
-import { type KeyedHash, lastMarks, marked, markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { hashMessage, type KeyedHash, lastMarks, marked } from "../../repository/snapshots/keyed-hash.ts";
 import { OutlineBuilder } from "../../repository/snapshots/segment-outline.ts";
 import { firstRowAfter, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark, StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -68,7 +68,7 @@ export class MessageBuffer {
   #compare(batch: EntryBatch, row: number): void {
     const known = this.marks.find(({ sequence }) => sequence === batch.rows.sequence[row]);
     if (known === undefined) return;
-    if (known.mark !== markOf(batch, row, this.#hash)) {
+    if (known.mark !== hashMessage(batch, row, this.#hash)) {
       const message = `the message at sequence ${known.sequence} of "${this.#stream}" has changed`;
       throw new RelightError("HISTORY_DIVERGED", message, { context: { wentBack: true } });
     }

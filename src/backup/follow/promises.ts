@@ -12,7 +12,7 @@ interface NewPromise extends StreamPromise {
 }
 
 /** Says what is promised for a stream: when it has caught up, and again when that is no longer true. */
-export class Promises {
+export class GuaranteeReporter {
   readonly #told = new WeakMap<FollowedStream, StreamPromise>();
   readonly #clock: Clock;
   #checkedAt: number;

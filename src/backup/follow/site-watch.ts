@@ -11,7 +11,7 @@ const shortestPauseMs = 5_000;
 const pausePerSurvey = 20;
 
 /** Tells the follower of the streams that it cannot list, because their accounts are new. Throws what a survey throws. */
-export async function showSite(site: Site, follower: Follower, signal: AbortSignal): Promise<void> {
+export async function passSiteToFollower(site: Site, follower: Follower, signal: AbortSignal): Promise<void> {
   const streams = [...streamsOfSite(await site.survey(signal))];
   follower.expect(streams.flatMap(([account, names]) => names.map((stream) => ({ account, stream }))));
 }
@@ -24,7 +24,9 @@ export async function watchSite(context: EndlessContext, site: Site, follower: F
     await clock.sleep(pauseMs, signal);
     if (signal.aborted) return;
     const began = clock.monotonic();
-    await showSite(site, follower, signal).catch((error: unknown) => void (signal.aborted || ignoring()(error)));
+    await passSiteToFollower(site, follower, signal).catch(
+      (error: unknown) => void (signal.aborted || ignoring()(error)),
+    );
     pauseMs = Math.min(60_000, Math.max(shortestPauseMs, pausePerSurvey * (clock.monotonic() - began)));
   }
 }

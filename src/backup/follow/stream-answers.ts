@@ -4,13 +4,13 @@ import type { Clock } from "../../system/clock.ts";
 type WithState = Pick<StreamInfo, "state">;
 
 /** It runs for every stream of every list, and takes a fraction of the time of `isDeepStrictEqual`. */
-export function isSameJson(one: unknown, other: unknown): boolean {
+export function isSameResponse(one: unknown, other: unknown): boolean {
   if (typeof one !== "object" || typeof other !== "object" || !one || !other) return one === other;
   const [a, b] = [one as Record<string, unknown>, other as Record<string, unknown>];
   let keys = 0;
   for (const key in a) {
     keys++;
-    if (a[key] !== b[key] && !isSameJson(a[key], b[key])) return false;
+    if (a[key] !== b[key] && !isSameResponse(a[key], b[key])) return false;
   }
   return keys === Object.keys(b).length;
 }
@@ -24,5 +24,5 @@ const serverMs = ({ ts }: StreamInfo, clock: Clock): number => Date.parse(String
 /** By the server's clock, the state was not taken before the first of these times, and not after the second. */
 export const earliestTime = (info: StreamInfo, askedMs: number, clock: Clock): number =>
   serverMs(info, clock) - (clock.now() - askedMs);
-export const latestTime = (info: StreamInfo, clock: Clock): number =>
+export const latestServerTime = (info: StreamInfo, clock: Clock): number =>
   Math.max(serverMs(info, clock), Date.parse(info.state.last_ts) || 0) + 1;

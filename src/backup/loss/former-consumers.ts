@@ -112,13 +112,13 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
     .filter((one) => one.cause === "ahead" || Date.parse(one.foundAt) > (newest.get(one.name) ?? 0) - togetherMs)
     .filter((one) => stillMatters(one, live.get(one.name), now.config));
   const dropped = new Set(
-    [...open.filter(hasExpired), ...open.filter((one) => !hasExpired(one))].slice(0, -mostRemembered),
+    [...open.filter(hasConsumerExpired), ...open.filter((one) => !hasConsumerExpired(one))].slice(0, -mostRemembered),
   );
   return open.filter((one) => !dropped.has(one));
 }
 
 /** Whether the server may have removed it, as it does with the consumer of an instance that has ended. Pure. */
-export const hasExpired = ({ cause, config }: FormerConsumer): boolean =>
+export const hasConsumerExpired = ({ cause, config }: FormerConsumer): boolean =>
   cause === "deleted" && Number(config.inactive_threshold ?? 0) > 0;
 
 /** The position of a consumer in a backup, or its earlier position if the consumer was ahead of the stream. Pure. */
@@ -190,7 +190,7 @@ function causeOf(
       movedConsumers.includes(old.name) || (action === "merge" && returned > 0),
   );
   if (placed && Date.parse(successor.created) <= Date.parse(placed.at)) return undefined;
-  if (isCreatedAgain(old, successor, now.sequences)) return "created-anew";
+  if (isConsumerRecreated(old, successor, now.sequences)) return "created-anew";
   if (placed) return undefined;
   // A swap for another consumer may have restarted this one at its floor.
   const wasSwapped = before.restores.some(({ action }) => action === "merge");
@@ -217,7 +217,7 @@ function countMessages({ sequences, state }: ConsumersNow, after: number, last: 
 }
 
 /** Up to 2.12, an update and a restart change the time of creation too. So the counts have to show it as well. Pure. */
-export function isCreatedAgain(old: ConsumerInfo, now: ConsumerInfo, sequences?: SequenceRanges): boolean {
+export function isConsumerRecreated(old: ConsumerInfo, now: ConsumerInfo, sequences?: SequenceRanges): boolean {
   if (Date.parse(now.created) <= Date.parse(old.created)) return false;
   const deliveries = now.delivered.consumer_seq - old.ack_floor.consumer_seq;
   const passed = sequences?.above(old.delivered.stream_seq).upTo(now.delivered.stream_seq).count ?? 0;

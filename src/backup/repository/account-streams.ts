@@ -13,7 +13,7 @@ import type { RestoreRecord } from "../../repository/restores/restore-records.ts
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
@@ -73,8 +73,8 @@ export const isSelected = (
 ): boolean =>
   isInShard(one, shard) &&
   !isTemporary(one) &&
-  (streams?.some((name) => isNamed(one, name)) ?? true) &&
-  !exclude?.some((name) => isNamed(one, name));
+  (streams?.some((name) => matchesStreamName(one, name)) ?? true) &&
+  !exclude?.some((name) => matchesStreamName(one, name));
 
 const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
 
@@ -131,7 +131,7 @@ export async function accountStreams(
   const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
   // Only a complete list proves that a stream is gone.
   const absent = (listError ? [] : before).filter(
-    (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => isNamed(one, name)),
+    (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => matchesStreamName(one, name)),
   );
   const notLoaded = await findLoadFailures(
     context,
@@ -177,7 +177,7 @@ export function knownStreamsOf(
   );
   const named = wanted
     .map((name) => ({ name, stream: name.slice(name.lastIndexOf("/") + 1) }))
-    .filter(({ name, stream }) => !/[*>.\s]/.test(stream) && isNamed({ account, stream }, name))
+    .filter(({ name, stream }) => !/[*>.\s]/.test(stream) && matchesStreamName({ account, stream }, name))
     // The name may be that of a bucket.
     .flatMap(({ stream }) => [stream, `KV_${stream}`, `OBJ_${stream}`]);
   return {

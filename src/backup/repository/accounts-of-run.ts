@@ -28,7 +28,7 @@ export async function accountsOfRun<Given extends Options>(
   if ("survey" in source) {
     const site = await SiteAccounts.find(repository, source, given.signal);
     // One empty account is no sign of a wrong user here.
-    return [site, { ...withKeys(given, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
+    return [site, { ...resolvePatternAccounts(given, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
   }
   const accounts = await nameAccounts([source].flat());
   const typed = [given.streams, given.exclude, given.expectPurges, given.expectDeletions].flatMap(
@@ -57,11 +57,11 @@ export async function accountsOfRun<Given extends Options>(
       return failed.map(({ account: { account }, error }) => ({ account, error }));
     },
   };
-  return [ofSessions, withKeys(given, names)];
+  return [ofSessions, resolvePatternAccounts(given, names)];
 }
 
 /** Puts keys in the place of the accounts' names in a selection. Throws USAGE for a name of several accounts. */
-export const withKeys = <Given extends BackupSelection>(given: Given, names: AccountNames): Given => ({
+export const resolvePatternAccounts = <Given extends BackupSelection>(given: Given, names: AccountNames): Given => ({
   ...given,
   streams: given.streams && names.streamsOf(given.streams),
   exclude: given.exclude && names.streamsOf(given.exclude),

@@ -13,7 +13,7 @@ import { writeRelease } from "../../repository/snapshots/releases.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { countText } from "../../text/text.ts";
@@ -37,7 +37,7 @@ import {
   type AccountsOfRun,
   type AccountWork,
   type FailedAccount,
-  missingStreams,
+  missingStreamFailures,
   type NamedSession,
   type Visited,
   vanishedSince,
@@ -226,14 +226,14 @@ async function storeAndCommit(
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const accountedFor = [...postponed, ...deletions.confirmed];
-  const nowhere = missingStreams(
-    (options.streams ?? []).filter((name) => !accountedFor.some((one) => isNamed(one, name))),
+  const nowhere = missingStreamFailures(
+    (options.streams ?? []).filter((name) => !accountedFor.some((one) => matchesStreamName(one, name))),
     visited,
     run.shard,
   );
   // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
   const isSlip = ({ stream, error }: FailedStream): boolean =>
-    error.code === "STREAM_NOT_FOUND" && ![...run.known.values()].some((one) => isNamed(one, stream));
+    error.code === "STREAM_NOT_FOUND" && ![...run.known.values()].some((one) => matchesStreamName(one, stream));
   const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
   for (const result of [...visited.failed, ...nowhere]) onResult?.(result);
   if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;

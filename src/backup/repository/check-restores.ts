@@ -11,7 +11,7 @@ import {
 } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { type ExpectedStream, expectEnds, type JudgedStream, judgeStream } from "../../source/judge-stream.ts";
+import { type ExpectedStream, evaluateStream, expectEnds, type JudgedStream } from "../../source/judge-stream.ts";
 import { timeText } from "../../text/text.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { LastBackup } from "./check-backup.ts";
@@ -51,7 +51,7 @@ export async function checkRestores(
   if (last === undefined) return { kind: "none" };
   const undone = new Set(restores.flatMap(({ undoes }) => undoes));
   const isAhead = isContinued && live.upTo(record.through).last > last.after.lastSequence;
-  const verdict = isAhead ? "other" : await judgeStream(asSeen(context, current), expectRestored(last.after));
+  const verdict = isAhead ? "other" : await evaluateStream(asSeen(context, current), expectRestored(last.after));
   // All that came back may be overwritten or acknowledged by now.
   const isSame = verdict === "back" || (verdict === "unproven" && isMadeBy(last, info.created, record.created));
   if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {

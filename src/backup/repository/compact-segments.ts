@@ -24,7 +24,7 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   const { live, info } = stored;
   const needed = stored.segments.filter((segment) => liveShare(segment, live) > 0);
   // Limits are about to remove the rest of the oldest pack anyway.
-  const lasting = hasLimits(info.config) ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
+  const lasting = hasRetentionLimits(info.config) ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
   const sparsePacks = await context.packUsage.sparsePacks(lasting);
   const isSparse = (segment: Segment): boolean =>
     context.run.isUsable(segment.pack) && (sparsePacks.has(segment.pack) || liveShare(segment, live) < sparseShare);
@@ -40,7 +40,7 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   return needed.flatMap((segment) => replacements.get(segment) ?? segment);
 }
 
-export const hasLimits = ({ max_age, max_msgs, max_bytes }: StreamConfig): boolean =>
+export const hasRetentionLimits = ({ max_age, max_msgs, max_bytes }: StreamConfig): boolean =>
   [max_age, max_msgs, max_bytes].some((one) => Number(one) > 0);
 
 /** Small neighbours join a group, so that the remains of many segments merge into one. */

@@ -3,7 +3,7 @@ import { changedRuns, type Run } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { reuse } from "../../repository/snapshots/build-area.ts";
-import { markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { hashMessage } from "../../repository/snapshots/keyed-hash.ts";
 import { isOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import { type CutSegment, SegmentCutter } from "../../repository/snapshots/segment-cutter.ts";
 import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
@@ -149,7 +149,7 @@ export class SegmentComparer implements SegmentComparison {
       this.#reader.read(content, (batch) => {
         for (let row = 0; row < batch.count; row++) {
           const [sequence, time] = [batch.rows.sequence[row] as number, batch.rows.timestamp[row] as bigint];
-          runs.push({ first: sequence, last: sequence, time, name: markOf(batch, row, this.#repository.hash) });
+          runs.push({ first: sequence, last: sequence, time, name: hashMessage(batch, row, this.#repository.hash) });
         }
       });
     }

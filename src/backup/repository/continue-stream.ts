@@ -2,7 +2,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { type KeyedHash, marked, markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { hashMessage, type KeyedHash, marked } from "../../repository/snapshots/keyed-hash.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
@@ -75,7 +75,7 @@ export class ContinuityCheck {
     for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#last; row++) {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
-      if (mark !== undefined && markOf(batch, row, this.#hash) !== mark) {
+      if (mark !== undefined && hashMessage(batch, row, this.#hash) !== mark) {
         throw new RelightError("HISTORY_DIVERGED", rewritten(stream, sequence), { context: { stream, sequence } });
       }
       if (mark !== undefined) this.confirmed = Math.max(this.confirmed, sequence);

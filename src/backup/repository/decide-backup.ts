@@ -17,8 +17,8 @@ import type { CheckedPurges } from "./check-purges.ts";
 import { skippingText } from "./consumers-ahead.ts";
 import type { History } from "./decide-history.ts";
 import { type FirstLook, lastBackupOf, sameStreamBackup } from "./decide-reading.ts";
-import { comparedInFull, overdue } from "./due-slice.ts";
-import { withoutExpired } from "./expired-history.ts";
+import { comparedInFull, markComparisonOverdue } from "./due-slice.ts";
+import { withoutExpiredHistory } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { JudgedKeys } from "./judge-keys.ts";
 import type { MergedSegments } from "./merge-segments.ts";
@@ -68,7 +68,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
   });
   // After a rollback or a restore, the sequences in a carried state may belong to other messages.
   const keepsHistory = continued !== undefined && restores.length === 0;
-  const pinned = withoutExpired(withPinned(pinnedBackups(look, reading), purge?.pinned), losses, expired);
+  const pinned = withoutExpiredHistory(withPinned(pinnedBackups(look, reading), purge?.pinned), losses, expired);
   const dropsPins = look.hasSpentPins && openLosses.length === 0 && !history?.pinned;
   const record: StreamRecord = {
     account,
@@ -145,7 +145,7 @@ function withPinned(pinned: readonly EarlierStream[], added: EarlierStream | und
 function comparedAfter({ stored, checked, merged }: Reading, started: string): Compared {
   const keepsOldMessages = !stored.isAllRead && checked && "compared" in checked;
   const compared = keepsOldMessages ? checked.compared : comparedInFull(started);
-  return merged.differs ? overdue(compared) : compared;
+  return merged.differs ? markComparisonOverdue(compared) : compared;
 }
 
 /** The value of `consumersAfter`. It is unknown if a consumer did not answer, or the stream was created again meanwhile. */

@@ -26,7 +26,11 @@ export interface SliceTimes {
 export const comparedInFull = (now: string): Compared => ({ at: now, since: now, next: 0 });
 
 /** Makes the next backup compare the whole stream. */
-export const overdue = ({ at }: Compared): Compared => ({ at, since: new Date(0).toISOString(), next: 0 });
+export const markComparisonOverdue = ({ at }: Compared): Compared => ({
+  at,
+  since: new Date(0).toISOString(),
+  next: 0,
+});
 
 export const wholeSlice = ({ through }: StreamRecord, now: string): Slice => ({
   first: 0,

@@ -1,6 +1,6 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
-import { hasExpired } from "../../repository/restores/restored-tails.ts";
+import { hasHistoryExpired } from "../../repository/restores/restored-tails.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { backupsBeforeLosses, type EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -11,12 +11,12 @@ export function expiredHistories(
   { config, ts }: StreamInfo,
 ): ReadonlySet<string> {
   const tails = restores.tails.get(keyOf({ account, stream: config.name })) ?? [];
-  const expired = tails.filter((tail) => hasExpired(tail, limitOf(config.max_age), Date.parse(ts ?? now())));
+  const expired = tails.filter((tail) => hasHistoryExpired(tail, limitOf(config.max_age), Date.parse(ts ?? now())));
   return new Set(expired.flatMap(({ backups }) => backups));
 }
 
 /** The kept backups, without those whose losses end as `expired`. `losses`: all that were open. Pure. */
-export function withoutExpired(
+export function withoutExpiredHistory(
   before: readonly EarlierStream[],
   losses: readonly string[],
   expired: ReadonlySet<string>,

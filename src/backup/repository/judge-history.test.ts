@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { hour, sequences, sketchEntry, sketchInfo, sketchRecord } from "../../../test/support/sketch-backup.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ExpectedDeletions } from "./expected-deletions.ts";
-import { judgeHistory } from "./judge-history.ts";
+import { classifyHistory } from "./judge-history.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
 
 /** The stream begins at `first` now. `isRestoring`: a restore has begun after the run, which only a refresh shows. */
@@ -22,7 +22,7 @@ async function judged(first: number, isRestoring: boolean) {
     now: () => hour(12),
   };
   const current = { info: sketchInfo(first, 120), live: sequences(first, 120), isContinued: true, checked: undefined };
-  const history = await judgeHistory(
+  const history = await classifyHistory(
     context,
     { entry: sketchEntry(), record: sketchRecord() },
     { ...current, keys: {} },

@@ -12,7 +12,7 @@ type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" 
  * Tells losses from restores. Returns undefined if a restore is working on the stream, so that nothing can be said yet.
  * Throws what reading the stream and the repository throw.
  */
-export async function judgeHistory(
+export async function classifyHistory(
   context: Context,
   last: LastBackup,
   current: JudgedStream,

@@ -35,7 +35,7 @@ type Context = Pick<StoreContext, "session" | "repository" | "signal" | "expectP
   Partial<Pick<StoreContext, "run">>;
 
 /** `last`: the backup that the bucket continues. Throws CANCELLED and the store's errors. */
-export async function judgeKeys(
+export async function classifyKeys(
   context: Context,
   last: LastBackup | undefined,
   current: CurrentStream & { readonly through: number; readonly takenAt?: string },

@@ -3,7 +3,7 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { timings } from "../../jetstream/timings.ts";
-import { untilLed } from "../../jetstream/until-led.ts";
+import { retryUntilLeader } from "../../jetstream/until-led.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { readBlocks, suitsBlocks } from "./read-blocks.ts";
@@ -104,7 +104,7 @@ export async function seeStream(
     const takenAt = now();
     return { info: await api.streamInfo(name), takenAt };
   };
-  return await untilLed(context, { stream: name, patience: timings.twoElections }, see);
+  return await retryUntilLeader(context, { stream: name, patience: timings.twoElections }, see);
 }
 
 /** The messages up to a sequence that the leader still has, and that did not arrive. Undefined if it cannot tell. */

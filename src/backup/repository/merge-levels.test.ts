@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { planFrugalMerges, planMerges } from "./merge-levels.ts";
+import { planFrugalMerges, planSegmentMerges } from "./merge-levels.ts";
 
 const mib = 1024 * 1024;
 
@@ -21,7 +21,7 @@ function play(backups: number, kib: number, ratio: number): { mostPacks: number;
   const segments: Segment[] = [];
   let [rewritten, mostPacks] = [0, 0];
   for (let run = 0; run < backups; run++) {
-    for (const group of planMerges(segments, SequenceRanges.from([[1, backups * kib]]), () => true)) {
+    for (const group of planSegmentMerges(segments, SequenceRanges.from([[1, backups * kib]]), () => true)) {
       const [first, last] = [group.segments[0], group.segments.at(-1)] as [Segment, Segment];
       segments.splice(segments.indexOf(first), group.segments.length, ...write(first.first, last.last));
       rewritten += group.liveBytes;

@@ -29,7 +29,7 @@ export const liveShare = (segment: Segment, live: SequenceRanges): number =>
 const isSettled = ({ bytes, offset, length }: Segment): boolean => bytes >= mib && offset + length >= 4 * mib;
 
 /** Chooses the segments to merge, among those that `mayMerge`. Pure. */
-export function planMerges(
+export function planSegmentMerges(
   segments: readonly Segment[],
   live: SequenceRanges,
   mayMerge: (segment: Segment) => boolean,
@@ -62,7 +62,7 @@ export function planMerges(
 const maxBatches = 1_000;
 
 /**
- * Like {@link planMerges}, but it keeps the repository small. Every older backup that retention keeps still needs the
+ * Like {@link planSegmentMerges}, but it keeps the repository small. Every older backup that retention keeps still needs the
  * segments that a merge replaces, and daily backups stay for months. So it merges what has arrived on the day of `now`
  * (in ms), and older segments only while the stream has too many batches. Pure.
  */
@@ -73,13 +73,15 @@ export function planFrugalMerges(
 ): readonly SegmentGroup[] {
   const isOfToday = ({ firstTime }: Segment): boolean =>
     Math.floor((1_000 * firstTime) / dayMs) === Math.floor(now / dayMs);
-  const ofToday = planMerges(segments, live, (segment) => isOfToday(segment) && mayMerge(segment));
+  const ofToday = planSegmentMerges(segments, live, (segment) => isOfToday(segment) && mayMerge(segment));
   let excess = batchesOf(segments, live).length - maxBatches;
   if (ofToday.length > 0 || excess <= 0) return ofToday;
   // The newest come first, because the fewest kept backups have them.
   const lastSequence = (group: SegmentGroup): number => group.segments.at(-1)?.last ?? 0;
   const groups: SegmentGroup[] = [];
-  for (const group of planMerges(segments, live, mayMerge).toSorted((a, b) => lastSequence(b) - lastSequence(a))) {
+  for (const group of planSegmentMerges(segments, live, mayMerge).toSorted(
+    (a, b) => lastSequence(b) - lastSequence(a),
+  )) {
     if (excess <= 0) break;
     groups.push(group);
     excess -= batchesOf(group.segments, live).length - 1;

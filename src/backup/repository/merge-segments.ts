@@ -1,8 +1,8 @@
 import { isRelightError } from "../../errors.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { hasLimits, writeAgain } from "./compact-segments.ts";
+import { hasRetentionLimits, writeAgain } from "./compact-segments.ts";
 import { SegmentComparer } from "./compare-segments.ts";
-import { liveShare, planFrugalMerges, planMerges } from "./merge-levels.ts";
+import { liveShare, planFrugalMerges, planSegmentMerges } from "./merge-levels.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
@@ -28,7 +28,7 @@ export async function mergeSegments(
   const { info, live, segments } = stored;
   if (known === undefined || mergeBudget === undefined) return { segments, differs: false };
   mergeBudget.earn(segments.reduce((sum, { pack, bytes }) => sum + (run.isUsable(pack) ? 0 : bytes), 0));
-  const expiring = hasLimits(info.config) && live.first > known.live.first ? expiringShare * live.count : 0;
+  const expiring = hasRetentionLimits(info.config) && live.first > known.live.first ? expiringShare * live.count : 0;
   const mayMerge = (segment: Segment): boolean =>
     run.isUsable(segment.pack) &&
     segment !== segments.at(-1) &&
@@ -39,7 +39,7 @@ export async function mergeSegments(
   let differs = false;
   const groups = run.hasPerStreamRetention
     ? planFrugalMerges(segments, live, { mayMerge, now: Date.parse(context.started) })
-    : planMerges(segments, live, mayMerge);
+    : planSegmentMerges(segments, live, mayMerge);
   for (const group of groups) {
     if (!mergeBudget.spend(group.liveBytes)) break;
     const merged = await mergeGroup(context, stored, group.segments);

@@ -9,7 +9,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { loadFailureWarning } from "../loss/possible-load-failures.ts";
@@ -79,7 +79,7 @@ export async function nameAccounts(sessions: readonly Session[]): Promise<readon
 }
 
 /** Reports the names that match no stream in any account. */
-export function missingStreams(
+export function missingStreamFailures(
   wanted: readonly string[],
   { accounts, present, done }: Pick<Visited<AccountWork>, "accounts" | "present" | "done">,
   shard?: Shard,
@@ -92,7 +92,7 @@ export function missingStreams(
     return !shard || owners.some((account) => isInShard({ account, stream: name.slice(cut + 1) }, shard));
   };
   const unlistedAccounts = done.flatMap(({ unlisted }) => unlisted?.account ?? []);
-  const isThere = (name: string): boolean => present.some((one) => isNamed(one, name));
+  const isThere = (name: string): boolean => present.some((one) => matchesStreamName(one, name));
   return wanted
     .filter((name) => isOwn(name) && !isThere(streamMeant(name, present)))
     .map((name) => {

@@ -25,10 +25,10 @@ import { otherStream } from "./continue-stream.ts";
 import { type AccountObservation, ExpectedDeletions } from "./expected-deletions.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
-import { judgeHistory } from "./judge-history.ts";
-import { judgeKeys } from "./judge-keys.ts";
+import { classifyHistory } from "./judge-history.ts";
+import { classifyKeys } from "./judge-keys.ts";
 import { exactState } from "./live-messages.ts";
-import { type FailedAccount, missingStreams, type NamedSession, vanishedSince } from "./named-accounts.ts";
+import { type FailedAccount, missingStreamFailures, type NamedSession, vanishedSince } from "./named-accounts.ts";
 import { readConsumers } from "./read-consumers.ts";
 import { RestoreWatch } from "./restore-watch.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -109,7 +109,7 @@ export async function planBackup(
   });
   const { done, failedAccounts, accounts, present } = visited;
   unexpected.push(...vanishedSince(await findLost(visited.vanished, {})));
-  const nowhere = missingStreams(options.streams ?? [], visited, options.shard);
+  const nowhere = missingStreamFailures(options.streams ?? [], visited, options.shard);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return {
     results: [...done.flatMap(({ planned }) => planned), ...visited.failed, ...nowhere],
@@ -150,7 +150,7 @@ async function planStream(
   if (!exact && reason === undefined) return plan;
   // A stream with too many gaps to list counts as one without any.
   const span = (): SequenceRanges => SequenceRanges.from(state.messages > 0 ? [[state.first_seq, state.last_seq]] : []);
-  const history = await judgeHistory(
+  const history = await classifyHistory(
     { ...context, session },
     { entry: before, record: known },
     {
@@ -159,7 +159,7 @@ async function planStream(
       isContinued: reason === undefined && !disagrees,
       keys:
         reason === undefined && exact
-          ? await judgeKeys(
+          ? await classifyKeys(
               { ...context, session },
               { entry: before, record: known },
               { ...exact, through: state.last_seq },

@@ -34,7 +34,7 @@ const overtimeMs = 2_000;
  *
  * `hasMissed`: messages may have been overwritten before they were read.
  */
-export async function readOn(
+export async function readTrailingWrites(
   context: StoreContext,
   read: ReadStream,
   { hasMissed }: { readonly hasMissed: boolean },

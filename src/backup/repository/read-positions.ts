@@ -47,7 +47,11 @@ export const fitsStream = ({ beforeConsumers: before }: Positions, current: Stre
  * Takes note of consumers that were deleted, created again or moved back since their positions were read. Otherwise a
  * record would undo such a change, although its time is later. Throws what the API throws.
  */
-export async function checkPositions(context: PositionContext, info: StreamInfo, early: Positions): Promise<Positions> {
+export async function validatePositions(
+  context: PositionContext,
+  info: StreamInfo,
+  early: Positions,
+): Promise<Positions> {
   const isRecent = clockOf(context).monotonic() - early.readAt <= maxUncheckedMs;
   if (isRecent || early.consumers.length === 0) return early;
   const late = await readConsumers(

@@ -8,7 +8,7 @@ import type { Segment, StreamRecord } from "../../repository/snapshots/stream-re
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";
 import { exactState, readExactly, type SeenStream, undelivered } from "./live-messages.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
-import { type ReadStream, readOn } from "./read-on.ts";
+import { type ReadStream, readTrailingWrites } from "./read-on.ts";
 import type { StoreContext } from "./store-context.ts";
 import { StreamSink } from "./stream-sink.ts";
 
@@ -41,7 +41,7 @@ export async function storeNewMessages(
     const plan = continuationOf(known, live);
     const check = new ContinuityCheck(known, context.repository.hash);
     const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan, check, spare });
-    const { sink, ...read } = await readStream(context, exact ?? first, { from: plan.from, known, openSink });
+    const { sink, ...read } = await readIntoSegments(context, exact ?? first, { from: plan.from, known, openSink });
     const again = otherStream(known, read.info) ?? check.verdict(read.info);
     if (again !== undefined) return { kind: "diverged", reason: again };
     const kept = read.live.upTo(plan.keptThrough);
@@ -80,7 +80,7 @@ export async function storeAllMessages(
   known: StreamRecord | undefined,
 ): Promise<StoredMessages> {
   const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan: fromTheStart });
-  const { sink, ...read } = await readStream(context, first, { from: 0, openSink });
+  const { sink, ...read } = await readIntoSegments(context, first, { from: 0, openSink });
   const live = read.live.intersection(sink.taken);
   return { ...read, ...(await sink.finish(live)), live, isAllRead: true, added: sink.added };
 }
@@ -100,7 +100,11 @@ interface Reading {
  * Reads by sequence. Takes a snapshot where that is faster, or the only way to get the state of one moment. Throws
  * SNAPSHOT_INCOMPLETE if the leader has messages that it does not deliver, and what reading throws.
  */
-export async function readStream(context: StoreContext, first: SeenStream, reading: Reading): Promise<ReadStream> {
+export async function readIntoSegments(
+  context: StoreContext,
+  first: SeenStream,
+  reading: Reading,
+): Promise<ReadStream> {
   const { session, signal, scratch, now } = context;
   const { info } = first;
   const bySequence =
@@ -111,7 +115,7 @@ export async function readStream(context: StoreContext, first: SeenStream, readi
   // The server's time has gone on as much since it was asked.
   const ts = info.ts && new Date(Date.parse(info.ts) + Date.parse(takenAt) - Date.parse(first.takenAt)).toISOString();
   const taken = { info: { ...info, ...(ts && { ts }) }, takenAt, live, sink, through: lastSequence };
-  const read = await readOn(context, taken, { hasMissed: true });
+  const read = await readTrailingWrites(context, taken, { hasMissed: true });
   const missing = await undelivered(context, info, { arrived: live, through: lastSequence });
   if (!missing?.count) return read;
   const [lacking] = sequenceDifference(missing, "missing");
@@ -133,11 +137,11 @@ async function readBySequence(
   const missing = exact.live.difference(sink.taken);
   const through = exact.info.state.last_seq;
   const read = { ...exact, sink, through, live: exact.live.difference(missing) };
-  if (missing.count === 0) return await readOn(context, read, { hasMissed: false });
+  if (missing.count === 0) return await readTrailingWrites(context, read, { hasMissed: false });
   if (!overwritesMessages(exact.info.config) || missing.first < from) return undefined;
   // A message that did not arrive was overwritten only if the leader no longer has it.
   if ((await undelivered(context, exact.info, { arrived: read.live, through }))?.count !== 0) return undefined;
-  return await readOn(context, read, { hasMissed: true });
+  return await readTrailingWrites(context, read, { hasMissed: true });
 }
 
 /** A snapshot is faster if no consumer may read the stream, and most of it is new. */

@@ -25,11 +25,11 @@ import { expiredHistories } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { JudgedBy } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
-import { judgeHistory } from "./judge-history.ts";
-import { judgeKeys } from "./judge-keys.ts";
+import { classifyHistory } from "./judge-history.ts";
+import { classifyKeys } from "./judge-keys.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
-import { checkPositions, fitsStream, type Positions, readPositions } from "./read-positions.ts";
+import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
 import { resumeAfter, resumeAnew } from "./resume-stream.ts";
 import { hasSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -94,7 +94,7 @@ async function lookAt(
   const { info } = compared.seen;
   if (waitsForRestore({ before, ...compared }) && restores.postpones({ account, stream: info.config.name }))
     return undefined;
-  const checkedPositions = compared.isUnchanged ? positions : await checkPositions(context, info, positions);
+  const checkedPositions = compared.isUnchanged ? positions : await validatePositions(context, info, positions);
   const current = { before, intact, loss, ...compared, ...checkedPositions };
   const last = lastBackupOf(current);
   const isInDoubt = hasDoubt(current, context.isSuspect);
@@ -147,9 +147,9 @@ async function readChanges(
     last && look.checked
       ? await storeChanges(context, first, { last, checked: look.checked, isInDoubt })
       : await storeFirst(context, first);
-  const keys = await judgeKeys(context, sameStreamBackup(last, checked), stored);
+  const keys = await classifyKeys(context, sameStreamBackup(last, checked), stored);
   const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: look.loss?.lost };
-  const history = last && (await judgeHistory(context, last, judged));
+  const history = last && (await classifyHistory(context, last, judged));
   if (last && !history) return undefined;
   if (history?.difference) await ifWritable(markDifference(context.repository, history.difference));
   const hasDiverged = checked?.kind === "diverged";

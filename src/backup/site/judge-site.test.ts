@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { SeenServer } from "../../jetstream/seen-server.ts";
 import type { KnownSite } from "../../repository/known-site.ts";
-import { judgeSite, type Testimony } from "./judge-site.ts";
+import { classifySite, type Testimony } from "./judge-site.ts";
 
 /** Node `node` of the cluster in `region`. All clusters have the same names, and each call is another process. */
 const nodeOf = (region: string, node: number): SeenServer => ({
@@ -18,7 +18,7 @@ describe("a site that has moved from east to west, and whose only stream is an e
   const site = { stays, left: [nodeOf("east", 1)] } as unknown as KnownSite;
   const evidence = { kinship: async () => ({ kind: "nothing" }) as const, hasSnapshots: async () => true };
   const kindOf = async (server: SeenServer, testimony: Testimony): Promise<string> =>
-    (await judgeSite(site, [server], evidence, testimony)).kind;
+    (await classifySite(site, [server], evidence, testimony)).kind;
 
   it("ST-25: is not taken back through any node of east, nor with only its name or its address", async () => {
     assert.equal(await kindOf(nodeOf("east", 2), { isNamed: true }), "left");
@@ -40,6 +40,8 @@ it("ST-24: a cluster that restored servers have displaced is back, also through 
     { since: displacedAt, servers: [nodeOf("west", 1)], isRestored: true },
   ];
   const evidence = { kinship: async () => ({ kind: "continues" }) as const, hasSnapshots: async () => true };
-  const verdict = await judgeSite({ stays } as unknown as KnownSite, [nodeOf("east", 2)], evidence, { isNamed: true });
+  const verdict = await classifySite({ stays } as unknown as KnownSite, [nodeOf("east", 2)], evidence, {
+    isNamed: true,
+  });
   assert.deepEqual([verdict.kind, verdict.displacedAt], ["claim", displacedAt]);
 });

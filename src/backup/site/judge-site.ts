@@ -35,7 +35,7 @@ export interface Testimony {
 }
 
 /** Applies the table in docs/design/sites.md to one site. Throws what `evidence` throws. */
-export async function judgeSite(
+export async function classifySite(
   site: KnownSite,
   live: Servers,
   evidence: Evidence,

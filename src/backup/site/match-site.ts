@@ -11,9 +11,9 @@ import { isStillThere, isUnseen, type KnownSite, serversOf } from "../../reposit
 import type { Repository } from "../../repository/repository.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import type { Context } from "../../system/context.ts";
-import { judgeSite, type Testimony, type Verdict } from "./judge-site.ts";
+import { classifySite, type Testimony, type Verdict } from "./judge-site.ts";
 import type { LiveSite } from "./live-site.ts";
-import { hadLastMessages, isContrary, isRelated, type Kinship, siteKinship } from "./site-kinship.ts";
+import { hadLastMessages, isContrary, isRelated, type Kinship, siteLineage } from "./site-kinship.ts";
 
 /** A site, and what the servers are to it. */
 export interface Match extends Verdict {
@@ -21,7 +21,7 @@ export interface Match extends Verdict {
 }
 
 /** False for the first site of an empty repository, and for one whose servers nobody has reached yet. Pure. */
-export const isKnown = (site: KnownSite): boolean => (site.stays.length > 0 || site.version > 0) && !isUnseen(site);
+export const isKnownSite = (site: KnownSite): boolean => (site.stays.length > 0 || site.version > 0) && !isUnseen(site);
 
 /** Compares some servers with the sites of a repository. It writes nothing. Its methods throw the store's errors. */
 export class SiteMatcher {
@@ -45,7 +45,7 @@ export class SiteMatcher {
     const hasSnapshots = async (from: string, until = "~"): Promise<boolean> =>
       (await own.snapshots()).some(({ time }) => from <= time.toISOString() && time.toISOString() < until);
     const evidence = { hasSnapshots, kinship: (before?: string) => this.#kinship(own, before) };
-    const verdict = await judgeSite(site, this.#live.servers, evidence, testimony);
+    const verdict = await classifySite(site, this.#live.servers, evidence, testimony);
     if (verdict.kind === "left" || (verdict.kinship && isContrary(verdict.kinship))) this.refuted.push(site);
     return { ...verdict, site };
   }
@@ -56,7 +56,7 @@ export class SiteMatcher {
    */
   async best(sites: readonly KnownSite[], preferred?: number): Promise<readonly Match[]> {
     const { servers } = this.#live;
-    const open = sites.filter((site) => isKnown(site) && !site.ended);
+    const open = sites.filter((site) => isKnownSite(site) && !site.ended);
     const sinceOf = ({ stays }: KnownSite): string => stays.at(-1)?.since ?? "";
     const there = open.filter((site) => isStillThere(site, servers));
     const [latest] = there.sort((a, b) => sinceOf(b).localeCompare(sinceOf(a)));
@@ -104,7 +104,7 @@ export class SiteMatcher {
     const until = before === undefined ? undefined : new Date(Date.parse(before) - 1);
     const kinship =
       this.#kinships.get(key) ??
-      siteKinship(this.#context, own, this.#live, until).catch((error: unknown): Kinship => {
+      siteLineage(this.#context, own, this.#live, until).catch((error: unknown): Kinship => {
         if (!isRelightError(error) || this.#context.signal?.aborted || error.code === "WRONG_KEY") throw error;
         this.failure = error;
         return { kind: "nothing" };

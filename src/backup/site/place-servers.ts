@@ -8,11 +8,11 @@ import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInService, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
-import { claimOf } from "../../repository/sites/site-questions.ts";
+import { findSiteClaim } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { nameList } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import { hasSameNames, isKnown, type Match, type SiteMatcher } from "./match-site.ts";
+import { hasSameNames, isKnownSite, type Match, type SiteMatcher } from "./match-site.ts";
 import { isRelated } from "./site-kinship.ts";
 import { restoresFrom } from "./take-servers.ts";
 
@@ -44,7 +44,7 @@ export interface Search {
 /** Decides where servers belong, and writes nothing. Throws SITE_MISMATCH, SITE_UNCLEAR and the store's errors. */
 export async function placeServers(search: Search): Promise<Placement> {
   const { sites, matcher, name, preferred } = search;
-  const named = sites.find((site) => site.name === name && site.ended !== "removed" && isKnown(site));
+  const named = sites.find((site) => site.name === name && site.ended !== "removed" && isKnownSite(site));
   if (named) return await asNamed(search, named);
   const [match, ...tied] = await matcher.best(sites, preferred);
   // A new name says that the servers are none of those sites. An agent stores its backups apart, and asks.
@@ -101,7 +101,7 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
   const { sites, servers, matcher, preferred = named.number } = search;
   const [best, tied] = await matcher.best(sites, preferred);
   const other = !tied && best?.kind === "site" && best.site.number !== named.number ? best : undefined;
-  if (other && claimOf(sites, other.site)?.other?.id === named.id) {
+  if (other && findSiteClaim(sites, other.site)?.other?.id === named.id) {
     if (search.purpose === "restore")
       throw mismatch(
         named,

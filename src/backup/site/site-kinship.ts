@@ -44,7 +44,7 @@ const mostStreams = 8;
  * Compares the live streams with the backups of the repository's site, as of `until`. It looks at a few streams of a
  * few accounts. Throws what listing the streams throws, and the store's errors.
  */
-export async function siteKinship(
+export async function siteLineage(
   context: Context,
   repository: Repository,
   live: LiveSite,

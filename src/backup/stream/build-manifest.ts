@@ -3,7 +3,7 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-inspector.t
 import { archiveFacts } from "../../formats/directory/archive-facts.ts";
 import { type Manifest, type ManifestConsumer, manifestVersion } from "../../formats/directory/manifest.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import { isLasting } from "../../jetstream/held-consumer.ts";
+import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { missingConsumers } from "./listed-consumers.ts";
@@ -30,7 +30,7 @@ export function buildManifest(input: ManifestInput): Manifest {
     if (consumer.archived === "absent") {
       input.notes.push(
         `consumer "${consumer.name}" is not in the archive (stored in memory or on another server). Its configuration ` +
-          `and position were saved in the manifest${isLasting(consumer.config) ? ". Relight can restore this consumer, but the nats CLI cannot" : ""}`,
+          `and position were saved in the manifest${isLongLivedConsumer(consumer.config) ? ". Relight can restore this consumer, but the nats CLI cannot" : ""}`,
       );
     } else if (consumer.archived === "behind") {
       input.notes.push(

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { judgeBackup } from "./judge-backup.ts";
+import { evaluateBackup } from "./judge-backup.ts";
 
 function info(messages: number, first: number, last: number, created = "2026-01-01T00:00:00Z"): StreamInfo {
   const state: StreamState = {
@@ -51,7 +51,7 @@ describe("a backup is complete", () => {
     const notesOf = (limits: object): string => {
       const before = { ...info(100, 1, 100), config: { name: "S", ...limits } };
       const evidence = { before, after: info(100, 1, 101), state: before.state, report: report([[1, 99]], 100) };
-      return judgeBackup(evidence).notes.join();
+      return evaluateBackup(evidence).notes.join();
     };
     assert.match(notesOf({ max_msgs_per_subject: 1 }), /^keys or objects may be missing \(1 message removed/);
     assert.equal(notesOf({}), "");
@@ -66,9 +66,9 @@ describe("a backup is complete", () => {
       ],
       100,
     );
-    const verdict = judgeBackup({ before: still, after: still, state: still.state, report: whole });
+    const verdict = evaluateBackup({ before: still, after: still, state: still.state, report: whole });
     assert.ok(verdict.complete, verdict.problems.join());
-    const one = judgeBackup({
+    const one = evaluateBackup({
       before: still,
       after: still,
       state: still.state,
@@ -86,21 +86,21 @@ describe("a backup is complete", () => {
 
   it("with a note if the server has lost the end of the stream", () => {
     const [before, after] = [info(0, 101, 100), info(0, 0, 0)];
-    const verdict = judgeBackup({ before, after, state: after.state, report: report([], 0) });
+    const verdict = evaluateBackup({ before, after, state: after.state, report: report([], 0) });
     assert.ok(verdict.complete, verdict.problems.join());
     assert.match(verdict.notes.join(), /had reached sequence 100, but its snapshot ends at 0/);
-    assert.deepEqual(judgeBackup({ before, after: before, state: before.state, report: report([], 100) }).notes, []);
+    assert.deepEqual(evaluateBackup({ before, after: before, state: before.state, report: report([], 100) }).notes, []);
   });
 
   it("if it has all messages that limits did not remove meanwhile", () => {
     const before = info(100, 1, 100);
     const after = info(100, 41, 140);
-    const verdict = judgeBackup({ before, after, state: before.state, report: report([[21, 110]], 110) });
+    const verdict = evaluateBackup({ before, after, state: before.state, report: report([[21, 110]], 110) });
     assert.ok(verdict.complete, verdict.problems.join());
     assert.equal(verdict.required, 60);
     assert.match(verdict.notes.join(), /10 messages published during the backup/);
     // The server skipped a block in the middle.
-    const hole = judgeBackup({
+    const hole = evaluateBackup({
       before,
       after,
       state: before.state,
@@ -118,8 +118,8 @@ describe("a backup is complete", () => {
   it("not if a message in the middle is missing, even if the archive has others that limits have removed since", () => {
     const before = info(100, 1, 100);
     const after = info(100, 41, 140);
-    const holding = (runs: readonly (readonly [number, number])[]): ReturnType<typeof judgeBackup> =>
-      judgeBackup({ before, after, state: before.state, report: report(runs, 100) });
+    const holding = (runs: readonly (readonly [number, number])[]): ReturnType<typeof evaluateBackup> =>
+      evaluateBackup({ before, after, state: before.state, report: report(runs, 100) });
     assert.ok(holding([[1, 100]]).complete);
     const verdict = holding([
       [1, 56],
@@ -135,16 +135,16 @@ describe("a backup is complete", () => {
 
   it("not if the archive ends before the last sequence from the start", () => {
     const still = info(0, 101, 100);
-    assert.ok(judgeBackup({ before: still, after: still, state: still.state, report: report([], 100) }).complete);
-    assert.ok(!judgeBackup({ before: still, after: still, state: still.state, report: report([], 0) }).complete);
+    assert.ok(evaluateBackup({ before: still, after: still, state: still.state, report: report([], 100) }).complete);
+    assert.ok(!evaluateBackup({ before: still, after: still, state: still.state, report: report([], 0) }).complete);
   });
 
   it("not if the stream was deleted, or deleted and created again", () => {
     const before = info(5, 1, 5);
     const whole = report([[1, 5]], 5);
-    assert.ok(!judgeBackup({ before, after: undefined, state: before.state, report: whole }).complete);
+    assert.ok(!evaluateBackup({ before, after: undefined, state: before.state, report: whole }).complete);
     const again = info(5, 1, 5, "2026-02-02T00:00:00Z");
-    assert.ok(!judgeBackup({ before, after: again, state: before.state, report: whole }).complete);
+    assert.ok(!evaluateBackup({ before, after: again, state: before.state, report: whole }).complete);
   });
 
   it("not if the archive itself shows a loss", () => {
@@ -153,7 +153,7 @@ describe("a backup is complete", () => {
       ...report([[1, 5]], 5),
       problems: [{ code: "missing-block", severity: "fatal", message: "block 2 is missing" }],
     };
-    const verdict = judgeBackup({ before: still, after: still, state: still.state, report: lossy });
+    const verdict = evaluateBackup({ before: still, after: still, state: still.state, report: lossy });
     assert.ok(!verdict.complete);
     assert.deepEqual(verdict.problems, ["block 2 is missing"]);
   });

@@ -32,7 +32,7 @@ export interface BackupVerdict {
  * messages that limits have removed since do not make up for missing ones. The number is exact if messages were only
  * added at the end and removed at the beginning of the stream; otherwise it is a lower bound.
  */
-export function judgeBackup(evidence: BackupEvidence): BackupVerdict {
+export function evaluateBackup(evidence: BackupEvidence): BackupVerdict {
   const { before, after, state, report } = evidence;
   const problems: string[] = [];
   const notes: string[] = [];

@@ -10,7 +10,7 @@ import { clockOf } from "../../system/context.ts";
 import { pause, retry } from "../../system/until.ts";
 import { whileConnecting } from "./backup-events.ts";
 import { captureArchive, needsCapture } from "./capture-archive.ts";
-import { type BackupVerdict, judgeBackup } from "./judge-backup.ts";
+import { type BackupVerdict, evaluateBackup } from "./judge-backup.ts";
 import { type ListedConsumers, lacksConsumers, listedConsumers, mustInsertConsumers } from "./listed-consumers.ts";
 import { type ReceivedArchive, type ReceiveOptions, receiveArchive } from "./receive-archive.ts";
 import { streamMovements } from "./stream-movement.ts";
@@ -88,7 +88,7 @@ export async function takeProvenArchive(session: Session, options: TakeOptions, 
         continue;
       }
       const after = await session.api.findStream(stream);
-      const verdict = judgeBackup({ before, after, state, report: checked.report });
+      const verdict = evaluateBackup({ before, after, state, report: checked.report });
       if (!verdict.complete || after === undefined) {
         // The next archive may have the other format and so another name, and a backup has one archive.
         await rm(join(options.path, received.fileName), { force: true });

@@ -10,9 +10,9 @@ import { addConnectionOptions, addSystemOptions } from "../options/connection-op
 import { flagOption } from "../options/flag-option.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { accountWords, timesPrinter } from "../options/run-words.ts";
+import { accountRestoreArgs, timesPrinter } from "../options/run-words.ts";
 import { dryRunOption } from "../options/shared-options.ts";
-import { accountBackupRenderer, exitCodeOfAccountBackup } from "../output/account-restore-report.ts";
+import { exitCodeOfAccountBackup, restoredAccountBackupRenderer } from "../output/account-restore-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { withSession } from "../run-command.ts";
 
@@ -48,7 +48,7 @@ export function registerAccountRestore(parent: Command): void {
       printsMoments: true,
       call: (context) => restore(context, path, flags),
       exitCode: exitCodeOfAccountBackup,
-      renderer: accountBackupRenderer(timesPrinter()),
+      renderer: restoredAccountBackupRenderer(timesPrinter()),
     }),
   );
 }
@@ -66,7 +66,7 @@ function restore(
     const recordIn = flags.dryRun ? undefined : await configuredRepository(command, connected.session);
     return await restoreAccountBackup(context, connected.session, {
       path,
-      words: accountWords([resolve(path)], flags),
+      words: accountRestoreArgs([resolve(path)], flags),
       options: { ...engineOptions(connected, flags), recordIn },
       update: flags.updateStreams ? { agree: confirmUpdate(flags.yes ?? false, signal) } : undefined,
     });

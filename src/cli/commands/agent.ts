@@ -110,13 +110,13 @@ async function run(
   reload: { now: () => void },
 ): Promise<AgentEnd> {
   keepHeapSmall();
-  const { keepAgent } = await import("../../agent/keep-agent.ts");
+  const { superviseAgent } = await import("../../agent/keep-agent.ts");
   // Neither a store that does not answer nor work that was left behind may hold up the end.
   const end: AgentEnd = { signal: context.signal };
   const leaveAfter = (ms: number): unknown =>
     context.clock.after(ms, () => process.exit(exitCodeAt(end)), { inBackground: true });
   context.signal.addEventListener("abort", () => leaveAfter(endMs.all));
-  await keepAgent({ ...context, end }, { path: config, host, reload, shard });
+  await superviseAgent({ ...context, end }, { path: config, host, reload, shard });
   leaveAfter(endMs.rest);
   return end;
 }

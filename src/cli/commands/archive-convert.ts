@@ -7,7 +7,7 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { Flag } from "../../hints/flag.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
+import { exitCodeOf, resultErrors } from "../../results/exit-code-of.ts";
 import { isIncomplete } from "../../results/salvage-json.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import { addCutOptions, type CutFlags, cutSpec, refuseEmptyRange } from "../options/edit-options.ts";
@@ -106,7 +106,7 @@ function convertExitCode(converted: Converted): ExitCode {
   if (!("streams" in converted)) return salvageExitCode(converted);
   const { streams } = converted;
   const isSalvaged = streams.some((one) => one.status === "converted" && one.salvage && isIncomplete(one.salvage));
-  return exitCodeOf(errorsOf(streams), streams.length) || (isSalvaged ? ExitCode.incomplete : ExitCode.ok);
+  return exitCodeOf(resultErrors(streams), streams.length) || (isSalvaged ? ExitCode.incomplete : ExitCode.ok);
 }
 
 /** The options for one stream. */

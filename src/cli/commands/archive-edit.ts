@@ -5,7 +5,7 @@ import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
-import { addSelectOptions, refuseEmptyRange, type SelectFlags, selectionOf } from "../options/edit-options.ts";
+import { addSelectOptions, refuseEmptyRange, type SelectFlags, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import type { EditedBackup } from "../output/edit-report.ts";
@@ -102,7 +102,7 @@ function specOf(flags: Flags): EditSpec {
       ? undefined
       : { count: flags.lastPerSubject };
   return {
-    select: selectionOf(flags),
+    select: selectionFromFlags(flags),
     newest,
     renumber: flags.renumber,
     subjectRules: flags.subjectMap,
@@ -111,7 +111,7 @@ function specOf(flags: Flags): EditSpec {
 }
 
 function validate(target: string | undefined, flags: Flags): void {
-  refuseEmptyRange(selectionOf(flags) ?? {});
+  refuseEmptyRange(selectionFromFlags(flags) ?? {});
   if (target === undefined && !flags.dryRun) {
     throw new RelightError("USAGE", `specify a target directory, or pass ${Flag.dryRun}`);
   }

@@ -5,7 +5,7 @@ import type { ExtractOptions } from "../../extract/extract-archive.ts";
 import type { ExtractedStream } from "../../extract/extract-streams.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
+import { exitCodeOf, resultErrors } from "../../results/exit-code-of.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
@@ -63,7 +63,7 @@ export function registerArchiveExtract(parent: Command): void {
         call: (context) => extract(context, { path, storeDirectory, flags }),
         exitCode: (extracted) =>
           "streams" in extracted
-            ? exitCodeOf(errorsOf(extracted.streams), extracted.streams.length)
+            ? exitCodeOf(resultErrors(extracted.streams), extracted.streams.length)
             : salvageExitCode(extracted),
         renderer: extractRenderer(flags.dryRun ?? false),
       }),

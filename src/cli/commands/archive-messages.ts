@@ -3,7 +3,7 @@ import type { MessageSource } from "../../archive/read/message-source.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { Flag } from "../../hints/flag.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
-import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
+import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { type MessageFlags, wantedValue } from "../options/message-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
@@ -121,10 +121,10 @@ function printBackup(
   return performCommand<OpenedSource, Listing>(command, {
     ...settings,
     endsWithReader: true,
-    validate: () => refuseEmptyRange(selectionOf(flags) ?? {}),
+    validate: () => refuseEmptyRange(selectionFromFlags(flags) ?? {}),
     call: async (context) => {
       const opened = await openForReading(context, path, flags);
-      const request = { source: opened.source, select: selectionOf(flags), limit: flags.limit, bucket };
+      const request = { source: opened.source, select: selectionFromFlags(flags), limit: flags.limit, bucket };
       await context.onEvent({ content: contentOf(context, request) });
       return opened;
     },

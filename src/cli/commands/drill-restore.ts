@@ -17,7 +17,7 @@ import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
@@ -106,7 +106,7 @@ async function drill(
   const { drillSite } = await import("../../drill/site/drill-site.ts");
   const { givenKeys } = await import("../given-keys.ts");
   const keys = givenKeys(command);
-  const repository = await openRepository(flags);
+  const repository = await openRepositoryFromFlags(flags);
   let expired: readonly StreamName[] = [];
   const report = await (keys ? drillSite : drillRestore)(repository, {
     keys: keys ?? {},
@@ -142,7 +142,7 @@ export function registerDrillList(parent: Command): void {
       endsWithReader: true,
       call: async () => {
         const { lastDrills } = await import("../../maintenance/overview/last-drills.ts");
-        return await lastDrills(await openRepository(flags));
+        return await lastDrills(await openRepositoryFromFlags(flags));
       },
       renderer: {
         text: (histories) => {
@@ -190,7 +190,7 @@ export function registerDrillVerifyReport(parent: Command): void {
       endsWithReader: true,
       call: async () => {
         const { signedReport } = await import("../../drill/restore/sign-report.ts");
-        return await signedReport(await openRepository(flags), signature);
+        return await signedReport(await openRepositoryFromFlags(flags), signature);
       },
       renderer: {
         text: async (signed) => {

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { CopiedSnapshot, CopyResult } from "../../maintenance/copy/copy-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { addressForms } from "../../repository/store/store-kinds.ts";
-import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
+import { exitCodeOf, resultErrors } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -80,7 +80,7 @@ export function registerCopy(parent: Command): void {
         const leftOut = copies.reduce((sum, copy) => sum + copy.leftOut, 0);
         return { results: copies.flatMap(({ results }) => results), there, leftOut, address: target.store.address };
       },
-      exitCode: ({ results }) => exitCodeOf(errorsOf(results), results.length),
+      exitCode: ({ results }) => exitCodeOf(resultErrors(results), results.length),
       renderer: copyRenderer(dryRun),
     });
   });
@@ -98,7 +98,7 @@ function copyRenderer(dryRun: boolean): Renderer<CopyResult & { readonly address
     },
     eventJson: (result) => printJson({ type: "result", ...copiedSnapshotJson(result) }),
     text: ({ results, there, leftOut, address }) => {
-      const copied = countText(results.length - errorsOf(results).length, "snapshot");
+      const copied = countText(results.length - resultErrors(results).length, "snapshot");
       printText(`${dryRun ? "Would copy" : "Copied"} ${copied} to ${address} (${there} already present)\n`);
       if (leftOut > 0) printText(`Skipped ${countText(leftOut, "snapshot")} with accepted damage\n`);
     },

@@ -9,7 +9,7 @@ import { countText } from "../../text/text.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonLinesOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
@@ -55,7 +55,7 @@ export function registerRepositoryDiff(parent: Command): void {
       endsWithReader: true,
       call: async (context) => {
         const { diffStreams } = await import("../../maintenance/inspect/diff-streams.ts");
-        const repository = await openRepository(flags);
+        const repository = await openRepositoryFromFlags(flags);
         const streams: Differences["streams"][number][] = [];
         const warnings: StreamWarning[] = [];
         const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
@@ -93,15 +93,15 @@ async function listDifference(
   difference: StreamDifference,
   flags: Flags,
 ): Promise<void> {
-  const { sourceOf } = await import("../../source/repository-source.ts");
+  const { toMessageSource } = await import("../../source/repository-source.ts");
   const { bucketKind } = await import("../../archive/read/bucket-content.ts");
   const { stream, before, after, added, removed } = difference;
   const { config } = (after ?? before)?.record ?? {};
   if (config && bucketKind(config) && !flags.messages) {
     const { compareBuckets } = await import("../../maintenance/inspect/compare-buckets.ts");
     const entries = await compareBuckets(
-      before && { all: sourceOf(before), own: sourceOf(before, removed) },
-      after && { all: sourceOf(after), own: sourceOf(after, added) },
+      before && { all: toMessageSource(before), own: toMessageSource(before, removed) },
+      after && { all: toMessageSource(after), own: toMessageSource(after, added) },
       context.signal,
     );
     await context.onEvent({ kind: "entries", stream, entries });
@@ -112,7 +112,7 @@ async function listDifference(
     ["added", after, added],
   ] as const) {
     if (!reader || only.count === 0) continue;
-    const content = contentOf(context, { source: sourceOf(reader, only) });
+    const content = contentOf(context, { source: toMessageSource(reader, only) });
     await context.onEvent({ kind: "messages", change, content, fields: { stream, change } });
   }
 }

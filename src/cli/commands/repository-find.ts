@@ -8,9 +8,9 @@ import { type MessageJson, messageJson } from "../../results/message-json.ts";
 import { countText } from "../../text/text.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { beginsWithDate } from "../../time/moment.ts";
-import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
+import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples } from "../options/repository-options.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
@@ -56,7 +56,7 @@ export function registerRepositoryFind(parent: Command): void {
     }
     return performCommand(command, {
       endsWithReader: true,
-      validate: () => refuseEmptyRange(selectionOf(flags) ?? {}),
+      validate: () => refuseEmptyRange(selectionFromFlags(flags) ?? {}),
       call: (context) => search(context, streams, flags),
       exitCode: ({ isDamaged }) => (isDamaged ? ExitCode.damaged : ExitCode.ok),
       renderer: foundRenderer(),
@@ -75,12 +75,12 @@ async function search(
   flags: Flags,
 ): Promise<Searched> {
   const { findEverywhere } = await import("../../maintenance/inspect/find-everywhere.ts");
-  const repository = await openRepository(flags);
+  const repository = await openRepositoryFromFlags(flags);
   const progress = showProgress();
   const searched = { count: 0, isDamaged: false };
   const messages = findEverywhere(repository, {
     streams,
-    select: selectionOf(flags),
+    select: selectionFromFlags(flags),
     signal,
     onRead: (label, done, total) => progress.update({ label, phase: "reading", done, total }),
     onDamaged: (id) => {

@@ -6,14 +6,14 @@ import { suggested } from "../../hints/shell-command.ts";
 import type { ReleasePlan } from "../../maintenance/release/release-stream.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { consumerNames } from "../../restore/plan/consumer-names.ts";
+import { formatConsumerNames } from "../../restore/plan/consumer-names.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption } from "../options/shared-options.ts";
 import { passSiteOptions } from "../options/site-options.ts";
@@ -36,7 +36,7 @@ export function registerHold(parent: Command): void {
     performCommand(command, {
       call: async () => {
         const { holdSnapshots } = await import("../../maintenance/release/hold-snapshots.ts");
-        return await holdSnapshots(await openRepository(flags), wanted, { dryRun });
+        return await holdSnapshots(await openRepositoryFromFlags(flags), wanted, { dryRun });
       },
       renderer: {
         text: (ids) => {
@@ -87,7 +87,7 @@ export function registerRelease(parent: Command): void {
             call: async () => {
               if (wanted === undefined)
                 throw new RelightError("USAGE", `specify a snapshot, a stream, or ${Flag.lost} with an incident ID`);
-              const repository = await openRepository(flags);
+              const repository = await openRepositoryFromFlags(flags);
               const released = await release(repository, wanted, dryRun);
               if (dryRun && "entry" in released)
                 await withholdAmbiguousConnection(command, [repository], [released.entry.account]);
@@ -129,7 +129,7 @@ function releaseIncident(
     call: async () => {
       const { streamsToRelease } = await import("../../maintenance/overview/lost-streams.ts");
       const { planReleases, releaseStreams } = await import("../../maintenance/release/release-stream.ts");
-      const repository = await openRepository(flags);
+      const repository = await openRepositoryFromFlags(flags);
       await withholdAmbiguousConnection(command, [repository]);
       const keys = await streamsToRelease(repository, lost, among);
       return await (dryRun ? planReleases(repository, keys) : releaseStreams(repository, keys, { tool }));
@@ -161,7 +161,7 @@ function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {
 
 function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dryRun: boolean): void {
   const { account, stream } = entry;
-  const who = consumers && consumerNames(consumers.map((name) => ({ name })));
+  const who = consumers && formatConsumerNames(consumers.map((name) => ({ name })));
   if (who)
     printText(`${dryRun ? "Would release" : "Released"} the saved position of ${who} on ${account}/${stream}.\n`);
   if (kept.length === 0) {

@@ -4,7 +4,7 @@ import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { flagOption } from "../options/flag-option.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
@@ -40,7 +40,7 @@ export function registerImport(parent: Command): void {
     performCommand<readonly ImportedSet[], ImportedSet>(command, {
       call: async ({ signal, onEvent, showProgress }) => {
         const { importBackups } = await import("../../backup/import/import-backups.ts");
-        const repository = await openRepository(flags, { isForBackups: true });
+        const repository = await openRepositoryFromFlags(flags, { isForBackups: true });
         const progress = showProgress();
         return await importBackups(repository, directories, {
           account: flags.account,

@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import type { ContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
-import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
+import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { type MessageFlags, wantedValue } from "../options/message-options.ts";
 import { snapshotName } from "../options/moments.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
@@ -14,7 +14,7 @@ import { exitCodeOfExpired, printExpired } from "../output/left-out.ts";
 import { messageLine } from "../output/message-lines.ts";
 import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
 import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
-import { printWarnings, warningsOf } from "../output/print-text.ts";
+import { printWarnings, toStreamWarnings } from "../output/print-text.ts";
 import { printEntries, printEntriesJson, warnOfOtherTimes } from "../output/stream-entries.ts";
 import { performCommand } from "../perform-command.ts";
 
@@ -48,8 +48,11 @@ export function registerRepositoryList(parent: Command): void {
     return performCommand(command, {
       endsWithReader: true,
       call: async () => {
-        const { readMoment } = await import("../../source/choose-state.ts");
-        const { states, expired } = await readMoment(await openRepository(flags), { snapshot, at: flags.at });
+        const { readStatesAt } = await import("../../source/choose-state.ts");
+        const { states, expired } = await readStatesAt(await openRepositoryFromFlags(flags), {
+          snapshot,
+          at: flags.at,
+        });
         return { states: [...states.values()], expired: expired.filter(({ vanishedAt }) => vanishedAt === null) };
       },
       exitCode: ({ expired }) => exitCodeOfExpired(expired),
@@ -114,10 +117,10 @@ export function registerRepositoryCat(parent: Command): void {
         const { selectStreams } = await import("../../source/select-streams.ts");
         const { streamSource } = await import("../../source/repository-source.ts");
         const { readValue } = await import("../../archive/read/read-value.ts");
-        const repository = await openRepository(flags);
+        const repository = await openRepositoryFromFlags(flags);
         for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
           const source = await streamSource(repository, state);
-          printWarnings(warningsOf(source.name, source.warnings));
+          printWarnings(toStreamWarnings(source.name, source.warnings));
           const fields = { ...fieldsOf(source), ...(source.warnings.length > 0 ? { warnings: source.warnings } : {}) };
           await context.onEvent({ ...(await readValue(context, source, wantedValue(text, flags))), fields });
         }
@@ -144,19 +147,19 @@ export function printStreams(
   return performCommand<void, Listing>(command, {
     ...settings,
     endsWithReader: true,
-    validate: () => refuseEmptyRange(selectionOf(flags) ?? {}),
+    validate: () => refuseEmptyRange(selectionFromFlags(flags) ?? {}),
     call: async (context) => {
-      const repository = await openRepository(flags);
+      const repository = await openRepositoryFromFlags(flags);
       const { findStreams } = await import("../../source/select-streams.ts");
       const { streamSource } = await import("../../source/repository-source.ts");
-      const wanted = { select: selectionOf(flags), limit: flags.limit, bucket };
+      const wanted = { select: selectionFromFlags(flags), limit: flags.limit, bucket };
       const onExpired = (skipped: readonly StreamName[]): void => void expired.push(...skipped);
       const states = await findStreams(repository, { snapshot, at: flags.at, streams, onExpired });
       printExpired(expired);
       for (const state of states) {
         const source = await streamSource(repository, state);
         const heading = streams.length === 1 ? undefined : source.name;
-        printWarnings(warningsOf(source.name, source.warnings));
+        printWarnings(toStreamWarnings(source.name, source.warnings));
         await context.onEvent({
           content: contentOf(context, { source, ...wanted }),
           heading,

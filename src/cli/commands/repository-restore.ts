@@ -20,11 +20,17 @@ import { flagOption } from "../options/flag-option.ts";
 import { localDirectory } from "../options/local-directory.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, choicesOf, type RestoreFlags } from "../options/restore-options.ts";
-import { accountWords, routeWords, shardOf, siteWords, timesPrinter } from "../options/run-words.ts";
+import {
+  accountRestoreArgs,
+  buildShardRequest,
+  routeWords,
+  siteRestoreArgs,
+  timesPrinter,
+} from "../options/run-words.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { toSiteOption } from "../options/site-choice.ts";
@@ -190,8 +196,8 @@ async function restoreOne(
       salvage,
       connected,
       route,
-      words: accountWords([repository.config.id, typed, ...streams, ...routeWords(route)], flags, typed),
-      shard: shardOf(typed, [accountNameOf(connected), streams, ...routeWords(route)], flags),
+      words: accountRestoreArgs([repository.config.id, typed, ...streams, ...routeWords(route)], flags, typed),
+      shard: buildShardRequest(typed, [accountNameOf(connected), streams, ...routeWords(route)], flags),
       options: engineOptions(opened, flags, {
         ...(await oneStreamOptions(flags)),
         isOfMany: streams.length !== 1,
@@ -223,8 +229,8 @@ async function restoreAll(
     at,
     streams: await meantStreams(repository, streams, flags),
     salvage,
-    words: siteWords(typed, [...streams, ...routeWords(route)], flags),
-    shard: shardOf(typed, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
+    words: siteRestoreArgs(typed, [...streams, ...routeWords(route)], flags),
+    shard: buildShardRequest(typed, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
     options: {
       choices: {
         ...choicesOf(flags),
@@ -274,7 +280,7 @@ export function registerExportDirectory(parent: Command): void {
       call: async (context) => {
         const { selectStreams } = await import("../../source/select-streams.ts");
         const { exportStreams } = await import("../../source/export-streams.ts");
-        const repository = await openRepository(flags);
+        const repository = await openRepositoryFromFlags(flags);
         const states = await selectStreams(repository, {
           snapshot,
           at,

@@ -3,7 +3,7 @@ import type { RepositoryStats } from "../../maintenance/inspect/repository-stats
 import { statsJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { flagOption } from "../options/flag-option.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
@@ -33,7 +33,7 @@ export function registerRepositoryStats(parent: Command): void {
       endsWithReader: true,
       call: async ({ signal }) => {
         const { repositoryStats } = await import("../../maintenance/inspect/repository-stats.ts");
-        const repository = await openRepository(flags);
+        const repository = await openRepositoryFromFlags(flags);
         return { address: repository.store.address, stats: await repositoryStats(repository, signal) };
       },
       renderer: {

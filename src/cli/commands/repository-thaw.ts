@@ -4,7 +4,7 @@ import type { ObjectCount } from "../../repository/verify/archived-objects.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags, storeOf } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
@@ -44,7 +44,8 @@ export function registerThaw(parent: Command): void {
         const store = await storeOf(flags);
         // A wrong address must not pass for a repository without archived objects.
         await Repository.readConfig(store).catch(ignoring("OBJECT_ARCHIVED"));
-        const packs = snapshot === undefined ? undefined : await packsNeeded(await openRepository(flags), snapshot);
+        const packs =
+          snapshot === undefined ? undefined : await packsNeeded(await openRepositoryFromFlags(flags), snapshot);
         const progress = showProgress();
         const onProgress = (done: number, total: number): void =>
           progress.update({ label: "objects", phase: "thawing", done, total, counted: true });

@@ -10,7 +10,7 @@ import { addConnectionOptions, addSystemOptions } from "../options/connection-op
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { accountWords, timesPrinter } from "../options/run-words.ts";
+import { accountRestoreArgs, timesPrinter } from "../options/run-words.ts";
 import { dryRunOption } from "../options/shared-options.ts";
 import { lossSummaryJson, printLossSummary } from "../output/loss-summary.ts";
 import { printMessage, printSummary } from "../output/print-text.ts";
@@ -80,7 +80,7 @@ function restore(context: CommandContext<AccountEvent>, path: string, flags: Fla
     for (const note of storeNotes(path, stored)) printMessage(`${note}\n`);
     return await restoreDirectories(context, connected.session, {
       ...engineOptions(connected, flags, await oneStreamOptions(flags)),
-      words: accountWords([resolve(path)], flags),
+      words: accountRestoreArgs([resolve(path)], flags),
       sources: directorySources(stored),
       from: path,
       recordIn: flags.dryRun ? undefined : await configuredRepository(command, connected.session),

@@ -11,7 +11,7 @@ import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
 import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
-import { openRepository } from "../options/open-sites.ts";
+import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, siteFlags } from "../options/site-options.ts";
@@ -52,11 +52,11 @@ export function registerWeb(parent: Command): void {
         const { RepositoryView } = await import("../../agent/repository-view.ts");
         const { WebPage } = await import("../../web/server/web-page.ts");
         const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
-        const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
+        const { readAccess, requireSecureAccess } = await import("../../web/server/access/access-settings.ts");
         checkSiteFlags(command, { isWhole: true });
         const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
-        refuseOpenDoor(listen.host, access);
-        const repository = await openRepository(flags, { wrap: readOnlyStore });
+        requireSecureAccess(listen.host, access);
+        const repository = await openRepositoryFromFlags(flags, { wrap: readOnlyStore });
         const { passwordFile, passwordCommand, identity } = flags;
         const place = {
           repository: repository.store.address,
@@ -178,7 +178,7 @@ function registerChanges(parent: Command): void {
       json: flags.json ?? false,
       call: async () => {
         const { listChanges } = await import("../../web/server/changes/change-log.ts");
-        return await listChanges(await openRepository(flags));
+        return await listChanges(await openRepositoryFromFlags(flags));
       },
       renderer: changesRenderer,
     });

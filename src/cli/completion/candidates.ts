@@ -62,7 +62,7 @@ export async function candidatesFor(
     case "directories":
       return { kind: source, words: [] };
     case "backups": {
-      const found = findBackups(place.typed);
+      const found = findBackupPaths(place.typed);
       return found ? { kind: "paths", words: found } : { kind: "directories", words: [] };
     }
     case "snapshots":
@@ -112,7 +112,7 @@ const archive = /\.(?:tgz|s2)$/;
  * Finds paths that begin with `typed` and are backups, or directories with backups, which end with a slash. The result
  * is empty when `typed` is a backup already, and undefined when there are none, so that all directories can be offered.
  */
-export function findBackups(typed: string): readonly (readonly [path: string, about: string])[] | undefined {
+export function findBackupPaths(typed: string): readonly (readonly [path: string, about: string])[] | undefined {
   const slash = typed.lastIndexOf("/") + 1;
   const [parent, name] = [typed.slice(0, slash), typed.slice(slash)];
   const directory = parent.replace(/^~(?=\/)/, homedir()) || ".";

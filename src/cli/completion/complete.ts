@@ -32,10 +32,10 @@ async function askServer(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   // Loaded only when needed: most words are completed without a server.
-  const { openSession } = await import("../open-session.ts");
+  const { openSessionFromFlags } = await import("../open-session.ts");
   const { takeFromConfiguration } = await import("../options/take-from-configuration.ts");
   if (process.env.RELIGHT_CONFIG) await takeFromConfiguration(command, process.env.RELIGHT_CONFIG);
-  const { api } = await openSession(connectionFlags(command), signal);
+  const { api } = await openSessionFromFlags(connectionFlags(command), signal);
   if (what === "streams") return (await api.streamNames()).sort();
   const { streams } = await api.streams();
   const names = streams.flatMap(({ cluster }) => [

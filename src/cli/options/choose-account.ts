@@ -7,7 +7,7 @@ import { optionWords } from "../../hints/suggested-commands.ts";
 import { nameList } from "../../text/text.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
-import { openRepository } from "./open-sites.ts";
+import { openRepositoryFromFlags } from "./open-sites.ts";
 import { accountIn, argumentOf, streamArguments } from "./stream-arguments.ts";
 
 /** What a server says of an account in the file. */
@@ -66,7 +66,11 @@ async function ownersOf(command: Command, streams: readonly string[]): Promise<r
   const { matchStreams } = await import("../../source/select-streams.ts");
   const flags = command.optsWithGlobals();
   const moment = { snapshot: String(argumentOf(command, /^snapshot$/) ?? "latest"), at: flags.at ?? flags.to };
-  const { states, expired } = await matchStreams(await openRepository(flags), { ...moment, streams, withGone: true });
+  const { states, expired } = await matchStreams(await openRepositoryFromFlags(flags), {
+    ...moment,
+    streams,
+    withGone: true,
+  });
   return [...new Set([...states.map(({ entry }) => entry), ...expired].map(({ account }) => account))];
 }
 
@@ -90,10 +94,10 @@ async function whoHas(
 }
 
 async function ask(command: Command, account: AccountSettings, stream?: string): Promise<Asked> {
-  const { openSession } = await import("../open-session.ts");
+  const { openSessionFromFlags } = await import("../open-session.ts");
   const { accountName } = await import("../../jetstream/accounts/account-name.ts");
   try {
-    await using session = await openSession(
+    await using session = await openSessionFromFlags(
       { ...connectionFlags(command), ...account.connection },
       new AbortController().signal,
     );

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Command } from "commander";
-import { clusterWords } from "./cluster-words.ts";
+import { clusterCommandArgs } from "./cluster-words.ts";
 
 function commandWithContext(parent: string, source: "cli" | "implied"): Command {
   const command = new Command(parent).command("status").option("--context <name>");
@@ -10,7 +10,7 @@ function commandWithContext(parent: string, source: "cli" | "implied"): Command 
 
 it("a suggested cluster command repeats a typed context, but is not restricted to the first configured account", () => {
   for (const parent of ["cluster", "relight"]) {
-    assert.deepEqual(clusterWords(commandWithContext(parent, "cli")).status, ["--context", "shop"]);
-    assert.deepEqual(clusterWords(commandWithContext(parent, "implied")).status, []);
+    assert.deepEqual(clusterCommandArgs(commandWithContext(parent, "cli")).status, ["--context", "shop"]);
+    assert.deepEqual(clusterCommandArgs(commandWithContext(parent, "implied")).status, []);
   }
 });

@@ -23,7 +23,7 @@ const decisions = [
  * The typed flags that a suggested cluster command repeats, by that command's last word. Commands outside
  * `relight cluster` suggest only `status` and `plan`.
  */
-export function clusterWords(command: Command): Readonly<Record<string, readonly string[]>> {
+export function clusterCommandArgs(command: Command): Readonly<Record<string, readonly string[]>> {
   const { agentConfig } = command.optsWithGlobals<{ agentConfig?: string }>();
   const connection = explicitConnection(command);
   if (command.parent?.name() !== "cluster") {

@@ -49,7 +49,7 @@ export const addSelectOptions = (command: Command): Command =>
 export const addCutOptions = (command: Command): Command =>
   addFlags(command, ["subject", "lastSeq", "before"]).addOption(flagOption("untilTime").conflicts("before"));
 
-export function selectionOf(flags: SelectFlags): MessageSelection | undefined {
+export function selectionFromFlags(flags: SelectFlags): MessageSelection | undefined {
   const selection: MessageSelection = {
     subjects: flags.subject,
     excludeSubjects: flags.excludeSubject,

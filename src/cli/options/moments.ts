@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import { isIdPart, timeIn } from "../../repository/snapshots/times.ts";
-import { type Moment, momentExamples, momentText, readMoment, requireMoment } from "../../time/moment.ts";
+import { type Moment, momentExamples, momentText, requireMoment, tryParseMoment } from "../../time/moment.ts";
 import { printMessage } from "../output/print-text.ts";
 
 /** The times on the command line, by their text. Each is read once, so the time that is printed is the one that is used. */
@@ -15,7 +15,7 @@ export function forgetMoments(): void {
 }
 
 function typedMoment(text: string): Moment {
-  const moment = typedMoments.get(text) ?? readMoment(text);
+  const moment = typedMoments.get(text) ?? tryParseMoment(text);
   if (!moment) throw new InvalidArgumentError(`"${text}" is not a valid time. Examples: ${momentExamples}.`);
   typedMoments.set(text, moment);
   return moment;
@@ -30,7 +30,7 @@ export const parseMessageTime = (text: string): bigint => typedMoment(text).nano
 /** Parses "latest", a part of a snapshot's id, or a time. A time is returned in RFC 3339. */
 export function snapshotName(name: string): string {
   if (timeIn(name)) return parseMoment(name).toISOString();
-  if (name.endsWith("d") && readMoment(name)) lookalikes.add(name);
+  if (name.endsWith("d") && tryParseMoment(name)) lookalikes.add(name);
   if (isSnapshotName(name)) return name;
   throw new InvalidArgumentError(
     `"${name}" is not a snapshot. Use "latest", an ID from relight snapshots, or a time such as ${momentExamples}.`,

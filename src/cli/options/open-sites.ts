@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import { addressOf } from "../../jetstream/seen-server.ts";
+import { normalizeServerAddress } from "../../jetstream/seen-server.ts";
 import type { OfSite, Repository } from "../../repository/repository.ts";
 import type { SiteChoice } from "../../repository/sites/pick-sites.ts";
 import { openQuestions } from "../../repository/sites/site-questions.ts";
@@ -14,7 +14,7 @@ import { siteNameOf } from "./site-choice.ts";
  * Opens the one site that a command means, and asks no server. Throws SITE_UNCLEAR, SITE_NOT_FOUND, and what
  * `openWhole` throws.
  */
-export async function openRepository(flags: RepositoryFlags, opening: Opening = {}): Promise<OfSite> {
+export async function openRepositoryFromFlags(flags: RepositoryFlags, opening: Opening = {}): Promise<OfSite> {
   const whole = await openWhole(flags, opening);
   const { pickSite, sitesWithBackups } = await import("../../repository/sites/pick-sites.ts");
   const { readSites } = await import("../../repository/sites/site-list.ts");
@@ -36,7 +36,7 @@ export interface OpenSites {
   readonly showsNames: boolean;
 }
 
-/** Opens all sites, or the one that a name, a snapshot or the agent's file means. Throws as {@link openRepository}. */
+/** Opens all sites, or the one that a name, a snapshot or the agent's file means. Throws as {@link openRepositoryFromFlags}. */
 export async function openSites(flags: RepositoryFlags, opening: Opening = {}): Promise<OpenSites> {
   const whole = await openWhole(flags, opening);
   const { pickSite, pickSites, sitesWithBackups } = await import("../../repository/sites/pick-sites.ts");
@@ -77,7 +77,7 @@ async function choiceOf(
 async function typedAddresses(flags: Record<"server" | "context", string | undefined>): Promise<readonly string[]> {
   const { resolveConnectionSettings } = await import("../../jetstream/connection/resolve-connection-settings.ts");
   try {
-    return resolveConnectionSettings(flags).servers.map(({ host, port }) => addressOf(`${host}:${port}`));
+    return resolveConnectionSettings(flags).servers.map(({ host, port }) => normalizeServerAddress(`${host}:${port}`));
   } catch (error) {
     // This command connects to nothing.
     if (isRelightError(error)) return [];

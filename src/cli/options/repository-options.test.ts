@@ -6,7 +6,7 @@ import { inTemporaryDirectory } from "../../../test/support/temporary-directory.
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 
-import { openRepository } from "./open-sites.ts";
+import { openRepositoryFromFlags } from "./open-sites.ts";
 import { recordTypedOptions } from "./typed-options.ts";
 
 it("a wrong password gets another try, and --password is explained once", (context) =>
@@ -25,6 +25,6 @@ it("a wrong password gets another try, and --password is explained once", (conte
     recordTypedOptions([command]);
     command.parse(["--password", "right"], { from: "user" });
     delete process.env.RELIGHT_PASSWORD;
-    await openRepository({ repository: directory });
+    await openRepositoryFromFlags({ repository: directory });
     assert.match(said, /^--password is .* NATS user.*\nEnter.*\n.*Try again\.\nEnter.*\n$/);
   }));

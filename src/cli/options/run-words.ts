@@ -45,7 +45,7 @@ export function routeWords(route: Route | undefined): readonly string[] {
 const tailWords = ({ tail }: RestoreFlags): readonly string[] => (tail ? [Flag.tail] : []);
 
 /** A restore into one account. `what`: its source and its streams. */
-export function accountWords(
+export function accountRestoreArgs(
   what: readonly string[],
   flags: RestoreFlags & OneStreamFlags,
   snapshot?: string,
@@ -64,7 +64,7 @@ export function accountWords(
 }
 
 /** A restore of all accounts. */
-export function siteWords(
+export function siteRestoreArgs(
   snapshot: string,
   streams: readonly string[],
   flags: RestoreFlags & SiteRestoreFlags,
@@ -76,7 +76,7 @@ export function siteWords(
 }
 
 /** `what`: all but the snapshot that selects the streams, or says where they go. */
-export function shardOf(
+export function buildShardRequest(
   snapshot: string,
   what: readonly unknown[],
   flags: RestoreFlags & OneStreamFlags & RestoreShardFlags,

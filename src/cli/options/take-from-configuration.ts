@@ -87,7 +87,7 @@ export async function meansOwnFile(command: Command, path: string): Promise<bool
   const named = command.getOptionValue("repository") || process.env.RELIGHT_REPOSITORY;
   if (!named) return true;
   const own = await ConfigurationText.load(path).then(readRepository).catch(ignoring());
-  return own !== undefined && placeOf(own.repository) === placeOf(named);
+  return own !== undefined && normalizeLocation(own.repository) === normalizeLocation(named);
 }
 
 const isClusterCommand = (command: Command): boolean => ["cluster", "server"].includes(command.parent?.name() ?? "");
@@ -120,7 +120,8 @@ async function takeSiteSigns(
   if (!isOwnServer && !/^(?:restore|undo|web)$/.test(commandPath(command))) return;
   const address = command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY;
   try {
-    const isThere = ({ repository }: RepositorySettings): boolean => placeOf(repository) === placeOf(address ?? "");
+    const isThere = ({ repository }: RepositorySettings): boolean =>
+      normalizeLocation(repository) === normalizeLocation(address ?? "");
     if (!isThere(readRepository(await file())) && !readCopies(await file()).some(isThere)) return;
     addSiteSigns(command, { name: readSiteName(await file()) });
     addSiteSigns(command, { connections: readConnections(await file()) });
@@ -136,8 +137,8 @@ async function takeRetention(
   file: () => Promise<ConfigurationText>,
   isOwnRepository: boolean,
 ): Promise<void> {
-  const place = placeOf(command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY ?? "");
-  const isCopy = (address: string): boolean => !isOwnRepository && placeOf(address) === place;
+  const place = normalizeLocation(command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY ?? "");
+  const isCopy = (address: string): boolean => !isOwnRepository && normalizeLocation(address) === place;
   const copies = isOwnRepository ? [] : await file().then(readCopies).catch(ignoring());
   if (!isOwnRepository && !copies?.some(({ repository }) => isCopy(repository))) return;
   const text = await file();
@@ -167,7 +168,7 @@ async function takeRepository(
   named: string | undefined,
 ): Promise<boolean> {
   const isNamed = ({ repository }: RepositorySettings): boolean =>
-    named === undefined || placeOf(repository) === placeOf(named);
+    named === undefined || normalizeLocation(repository) === normalizeLocation(named);
   let found: RepositorySettings | undefined;
   let isOwn = false;
   try {
@@ -194,7 +195,7 @@ async function takeRepository(
 }
 
 /** An address in a form that can be compared. */
-export const placeOf = (address: string): string =>
+export const normalizeLocation = (address: string): string =>
   isStoreUrl(address) ? address.replace(/\/+$/, "") : resolve(expandHome(address));
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges and deletions that it expects. */

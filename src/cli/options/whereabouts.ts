@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { RepairFlags } from "../../cluster/verify/repair-steps.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../hints/suggested-commands.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
-import { clusterWords } from "./cluster-words.ts";
+import { clusterCommandArgs } from "./cluster-words.ts";
 import { withoutConfigured } from "./configured-options.ts";
 import { accountFlags, connectionFlags, systemFlags } from "./connection-options.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
@@ -20,7 +20,7 @@ export function whereaboutsOf(command: Command): Whereabouts {
       ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
     file: command.optsWithGlobals<{ agentConfig?: string }>().agentConfig,
-    cluster: clusterWords(command),
+    cluster: clusterCommandArgs(command),
     site: usesSite(command) ? siteWords(command) : [],
     siteName: typeof typed.site === "string" ? typed.site : undefined,
     toSiteName: typed.toSite,

@@ -27,7 +27,9 @@ export function exitCodeOfAccountBackup(restored: RestoredAccountBackup): ExitCo
 }
 
 /** Renders `relight account restore`. */
-export function accountBackupRenderer(printTimes: PrintTimes): Renderer<RestoredAccountBackup, AccountBackupEvent> {
+export function restoredAccountBackupRenderer(
+  printTimes: PrintTimes,
+): Renderer<RestoredAccountBackup, AccountBackupEvent> {
   const summary = new RestoreSummary();
   const { eventText, eventJson } = restoreEvents(printTimes, summary);
   return {

@@ -1,6 +1,6 @@
 import type { Advice, AdvisedStep } from "../../cluster/advice/advice.ts";
 import { type Ledger, streamKey } from "../../cluster/state/ledger.ts";
-import { lossText, skippedText } from "../../cluster/state/loss-text.ts";
+import { ledgerLossText, skippedText } from "../../cluster/state/loss-text.ts";
 import { printText } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
@@ -34,7 +34,7 @@ function stepLines(label: string, { text, command }: AdvisedStep): readonly stri
 export function printAccepted(ledger: Ledger | undefined, accept: readonly string[] = []): void {
   for (const known of ledger?.streams ?? []) {
     if (!known.loss || !accept.includes(shownNames().inText(streamKey(known.account, known.name)))) continue;
-    printText(`Accepted data loss: ${lossText(known, { ...known.loss, consumers: [] })}.\n`);
+    printText(`Accepted data loss: ${ledgerLossText(known, { ...known.loss, consumers: [] })}.\n`);
     const skipped = skippedText(known);
     if (skipped) printText(`  Note: ${skipped}\n`);
   }

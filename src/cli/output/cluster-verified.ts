@@ -2,8 +2,8 @@ import { blindSpots } from "../../cluster/state/blind-spots.ts";
 import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { type RepairFlags, repairSteps } from "../../cluster/verify/repair-steps.ts";
 import {
+  countRunSequences,
   type SequenceRun,
-  sequencesIn,
   type Verdict,
   type VerifiedReplica,
   type VerifiedStream,
@@ -127,7 +127,7 @@ function runsText(runs: readonly SequenceRun[]): string {
     runs.length > shownRanges
       ? ` and ${countText(runs.length - shownRanges, "more range")} (use ${Flag.json} to list all)`
       : "";
-  const count = sequencesIn(runs);
+  const count = countRunSequences(runs);
   return count === 1
     ? `sequence ${shown.join()}`
     : `${countText(count, "message")}, sequences ${shown.join(", ")}${rest}`;

@@ -8,7 +8,7 @@ import type { DropReason } from "../../formats/directory/manifest.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import { convertedStreamJson, editResultJson, extractedStreamJson } from "../../results/edit-result-json.ts";
-import { errorsOf } from "../../results/exit-code-of.ts";
+import { resultErrors } from "../../results/exit-code-of.ts";
 import { salvageJson } from "../../results/salvage-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { printJson, printSummary, printText, reportError } from "./print-text.ts";
@@ -107,14 +107,14 @@ export function convertRenderer(dryRun: boolean): Renderer<Converted, ConvertedS
     text: (converted) => {
       if (!("streams" in converted)) return single.text(converted);
       const { length } = converted.streams;
-      const failed = errorsOf(converted.streams).length;
+      const failed = resultErrors(converted.streams).length;
       const done = `${length - failed} of ${countText(length, "stream")} ${dryRun ? "would be converted" : "converted"}`;
       return printText(`${done}${failed > 0 ? `, ${failed} FAILED` : ""}\n${dryRun ? "Nothing was written\n" : ""}`);
     },
     json: (converted, exitCode) => {
       if (!("streams" in converted)) return single.json(converted, exitCode);
       const { streams, notes } = converted;
-      const ok = errorsOf(streams).length === 0;
+      const ok = resultErrors(streams).length === 0;
       return printSummary("archive convert", exitCode, { ok, streams: streams.map(convertedStreamJson), notes });
     },
   };
@@ -179,7 +179,7 @@ export const extractRenderer = (dryRun: boolean): Renderer<Extracted, ExtractedS
 });
 
 function renderExtractedCount(streams: readonly ExtractedStream[], dryRun: boolean): string {
-  const errors = errorsOf(streams);
+  const errors = resultErrors(streams);
   const good = streams.length - errors.length;
   const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
   return (

@@ -2,7 +2,7 @@ import type { BucketObject } from "../../archive/read/bucket-content.ts";
 import type { BucketKey } from "../../archive/read/key-list.ts";
 import type { ArchivedMessage } from "../../archive/read/message-source.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
-import { decodeText } from "../../results/message-json.ts";
+import { decodePayloadText } from "../../results/message-json.ts";
 import { formatBytes } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { renderPages } from "./table.ts";
@@ -34,12 +34,12 @@ export function messageDetails(message: ArchivedMessage): string {
 
 function preview(payload: Uint8Array): string {
   if (payload.length <= previewBytes) {
-    const text = decodeText(payload);
+    const text = decodePayloadText(payload);
     return text === undefined ? `${payload.length} bytes of binary data` : visibleText(text);
   }
   // The cut may go through a character, which has up to 4 bytes.
   for (let end = previewBytes; end > previewBytes - 4; end--) {
-    const text = decodeText(payload.subarray(0, end));
+    const text = decodePayloadText(payload.subarray(0, end));
     if (text !== undefined) return `${visibleText(text)} ...`;
   }
   return `${payload.length} bytes of binary data`;

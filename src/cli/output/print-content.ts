@@ -8,7 +8,7 @@ import { bucketEntryJson, messageJson } from "../../results/message-json.ts";
 import type { Context } from "../../system/context.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { keyTable, objectTable } from "./message-lines.ts";
-import { printMessage, printWarnings, terminalWidth, warningsOf, writeEach, writeStdout } from "./print-text.ts";
+import { printMessage, printWarnings, terminalWidth, toStreamWarnings, writeEach, writeStdout } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
 
@@ -25,7 +25,7 @@ export interface Listing {
 export async function* contentOf(context: Context, request: ContentRequest): Listing["content"] {
   const { listContent } = await import("../../archive/read/list-content.ts");
   for await (const content of listContent(context, request)) {
-    if (content.kind === "warning") printWarnings(warningsOf(request.source.name, [content.text]));
+    if (content.kind === "warning") printWarnings(toStreamWarnings(request.source.name, [content.text]));
     else if (content.kind === "note") printMessage(`${content.text}\n`);
     else yield content;
   }

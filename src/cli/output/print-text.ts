@@ -81,7 +81,7 @@ export function printNotice({
   if (hint !== undefined) printMessage(`   hint: ${suggest(hint)}\n`);
 }
 
-export const warningsOf = (stream: string, texts: readonly string[]): readonly StreamWarning[] =>
+export const toStreamWarnings = (stream: string, texts: readonly string[]): readonly StreamWarning[] =>
   texts.map((text) => ({ stream, text }));
 
 /** Writes to stderr, because stdout holds the messages. */

@@ -1,5 +1,5 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
+import { isReportableStep, type Proposal } from "../../cluster/watch/watch-request.ts";
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { countText, readableTimes, shortTextList } from "../../text/text.ts";
@@ -17,7 +17,7 @@ export interface ProposalView {
 
 /** What a watch proposes, and with `auto` why it does not do it by itself. No lines: there is nothing to do. */
 export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: ProposalView): readonly string[] {
-  const steps = plan.steps.filter(isLasting);
+  const steps = plan.steps.filter(isReportableStep);
   if (steps.length === 0) return [];
   const lines = steps.slice(0, shownLines).map(stepLine);
   if (steps.length > shownLines)

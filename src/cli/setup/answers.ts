@@ -161,7 +161,7 @@ export function fileText({ server, place, alarms, more, copy, webUser, retention
 }
 
 /** Reads the answers as the agent will, so that what is tried is what is written. Throws USAGE. */
-export function settingsOf(answers: Answers, file: string): AgentSettings {
+export function settingsFromAnswers(answers: Answers, file: string): AgentSettings {
   try {
     return readSettings(fileText({ ...answers, place: { repository: ".", ...answers.place } }), file);
   } catch (error) {

@@ -30,7 +30,7 @@ import {
   moreKeys,
   placeKeys,
   serverKeys,
-  settingsOf,
+  settingsFromAnswers,
   storeKeys,
   type Wishes,
 } from "./answers.ts";
@@ -70,7 +70,7 @@ export async function makeConfiguration(
   const passwordFile = join(dirname(file), "password");
   const { isEmpty, isCopyEmpty, password, ...given } = await gather(context, { ...request, passwordFile }, questions);
   const { place, webUser } = given;
-  const [copy] = settingsOf(given, file).copies;
+  const [copy] = settingsFromAnswers(given, file).copies;
   if (isEmpty && copy && !isCopyEmpty) {
     const key: RepositoryFlags = password === undefined ? request.repository : { passwordFile };
     const words = optionWords({ passwordFile: key.passwordFile, identity: key.identity });
@@ -93,21 +93,21 @@ export async function makeConfiguration(
       error: undefined,
     });
   }
-  if (dryRun) return settingsOf(given, file);
+  if (dryRun) return settingsFromAnswers(given, file);
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
   const answers = { ...given, place: password === undefined ? place : { ...place, password_file: passwordFile } };
-  const { repository, copies } = settingsOf(answers, file);
+  const { repository, copies } = settingsFromAnswers(answers, file);
   for (const empty of [...(isEmpty ? [{ repository }] : []), ...(isCopyEmpty ? copies : [])])
     await Repository.init(await storeOf(empty.repository), await sameHolder(repository));
   if (webUser) context.onEvent?.({ what: "web UI", text: await addWebUser(dirname(file), webUser), error: undefined });
-  const site = place.site ?? (await siteNameFor(context, settingsOf(answers, file)));
+  const site = place.site ?? (await siteNameFor(context, settingsFromAnswers(answers, file)));
   await writePrivate(serviceFiles(file).unfinished, "Setup did not finish. To resume, run: relight setup\n");
   if (!(await writePrivate(file, fileText({ ...answers, place: { ...answers.place, site } }))))
     throw new RelightError("LOCKED", `another setup process has just created ${file}`, {
       hint: "Rerun setup to check the configuration.",
     });
   context.onEvent?.({ what: "file", text: `created ${file}`, error: undefined });
-  if (!isEmpty && (await hasHadAgent(settingsOf(answers, file)))) {
+  if (!isEmpty && (await hasHadAgent(settingsFromAnswers(answers, file)))) {
     context.onEvent?.({
       what: "retention",
       text: "the new configuration file uses default settings, which may differ from those of the agent that previously used this repository",
@@ -166,7 +166,7 @@ async function gather(
     ? given.connection
     : { ...given.connection, ...(selected ? { context: selected } : { server: usualServer }) };
   const settingsWith = (server: Keys, wishes: Wishes): AgentSettings =>
-    settingsOf({ server, place: {}, alarms: {}, more: moreKeys(wishes) }, file);
+    settingsFromAnswers({ server, place: {}, alarms: {}, more: moreKeys(wishes) }, file);
   // No question can correct these.
   settingsWith({ server: usualServer }, given.wishes);
   if (given.wishes.retention !== undefined) retentionKeys(given.wishes.retention);
@@ -201,20 +201,23 @@ async function gather(
       questions && (failure || !repository.repository) ? await questions.place() : repositoryAddress(repository);
     const place = placeKeys(address, repository);
     const ask = questions && (() => questions.repositoryPassword());
-    const settings = settingsOf({ server, place, alarms: {}, more }, file);
+    const settings = settingsFromAnswers({ server, place, alarms: {}, more }, file);
     return { place, ...(await tryPlace(settings, { passwordFile, ask }, given.dryRun)) };
   });
   const { copy, isEmpty: isCopyEmpty } = await settle("copy", async (failure) => {
     const address = questions && (failure || !wishes.copyTo) ? await questions.copy() : wishes.copyTo;
     const copy = address ? storeKeys(address, repository) : undefined;
-    const settings = settingsOf({ server, place, alarms: {}, more, copy }, file);
+    const settings = settingsFromAnswers({ server, place, alarms: {}, more, copy }, file);
     return { copy, ...(await tryCopy(settings, password, given.dryRun)) };
   });
   const { alarms } = await settle("alarms", async (failure) => {
     const alarms = alarmKeys(questions && (failure || !hasAny(given.alarms)) ? await questions.alarms() : given.alarms);
     // An alarm command runs in the file's directory, which may not exist yet.
     const triedFile = existsSync(dirname(file)) ? file : join(tmpdir(), basename(file));
-    return { alarms, text: await tryReceivers(context, settingsOf({ server, place, alarms, more }, triedFile)) };
+    return {
+      alarms,
+      text: await tryReceivers(context, settingsFromAnswers({ server, place, alarms, more }, triedFile)),
+    };
   });
   const { webUser } = await settle("web UI", async () => {
     const webUser = wishes.webUser ?? (await questions?.webUser());
@@ -225,7 +228,7 @@ async function gather(
     const duration = wishes.retention ?? (await questions?.retention());
     if (duration === undefined) return { retention: undefined, text: "" };
     const retention = retentionKeys(duration);
-    const { policy } = settingsOf({ server, place, alarms: {}, more, retention }, file).retention;
+    const { policy } = settingsFromAnswers({ server, place, alarms: {}, more, retention }, file).retention;
     return { retention, text: describeRules(policy) };
   });
   return {

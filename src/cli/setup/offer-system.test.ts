@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { startConfiguredServer } from "../../../test/support/configured-server.ts";
 import { TestSite } from "../../../test/support/site/test-site.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
-import { type Keys, settingsOf } from "./answers.ts";
+import { type Keys, settingsFromAnswers } from "./answers.ts";
 import { offerAccounts } from "./offer-system.ts";
 
 /** The question that was asked, as its count and its directory of keys, or else the note. */
@@ -15,7 +15,7 @@ async function offer(server: Keys, more: Keys, keys: string): Promise<unknown> {
     asked = question;
     return {};
   };
-  const settings = settingsOf({ server, place: {}, alarms: {}, more }, join(keys, "relight.yaml"));
+  const settings = settingsFromAnswers({ server, place: {}, alarms: {}, more }, join(keys, "relight.yaml"));
   const { note } = await offerAccounts({}, settings, { allAccounts }, keys);
   return asked ?? note;
 }

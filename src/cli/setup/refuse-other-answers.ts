@@ -8,8 +8,8 @@ import { Flag } from "../../hints/flag.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { urlOf } from "../options/configured-connection.ts";
-import { placeOf } from "../options/take-from-configuration.ts";
-import { absolute, alarmKeys, contextKey, moreKeys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
+import { normalizeLocation } from "../options/take-from-configuration.ts";
+import { absolute, alarmKeys, contextKey, moreKeys, placeKeys, serverKeys, settingsFromAnswers } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
 import { usualServer } from "./questions.ts";
 import { retentionKeys } from "./retention-keys.ts";
@@ -40,7 +40,8 @@ function ofConnection({ file, connection, wishes }: SetupRequest, settings: Agen
   const given = serverKeys(connection, {});
   const isNamed = Boolean(given.context || given.server);
   const server = isNamed ? given : { ...given, server: usualServer };
-  const wanted: ConnectionFlags = settingsOf({ server, place: {}, alarms: {} }, file).accounts[0]?.connection ?? {};
+  const wanted: ConnectionFlags =
+    settingsFromAnswers({ server, place: {}, alarms: {} }, file).accounts[0]?.connection ?? {};
   const known = [settings.site?.connection, ...settings.accounts.map((one) => one.connection)].map(
     (one): ConnectionFlags | undefined => one && { ...one, server: urlOf(one) },
   );
@@ -71,14 +72,14 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
     listen: wishes.listen,
   });
   const retention = wishes.retention === undefined ? undefined : retentionKeys(wishes.retention);
-  const wanted = settingsOf(
+  const wanted = settingsFromAnswers(
     { server: { server: usualServer }, place: {}, alarms: alarmKeys(alarms), more, retention },
     file,
   );
   const isAmong = (some: unknown, all: unknown): boolean =>
     [some ?? []].flat().every((one) => [all].flat().some((other) => isDeepStrictEqual(one, other)));
   const isPlace = (given: string | undefined, { repository: known }: { readonly repository: string }): boolean =>
-    !given || placeOf(given) === placeOf(known);
+    !given || normalizeLocation(given) === normalizeLocation(known);
   const { system_context: context, system_creds: creds, signing_keys: keys } = moreKeys(wishes);
   const { site, copies } = settings;
   const users = join(dirname(file), "users");

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { dayMs } from "../../time/duration.ts";
-import { settingsOf } from "./answers.ts";
+import { settingsFromAnswers } from "./answers.ts";
 import { retentionKeys } from "./retention-keys.ts";
 
 function policyFor(duration: string | undefined): unknown {
   const retention = duration === undefined ? undefined : retentionKeys(duration);
   const answers = { server: { server: "nats://127.0.0.1:4999" }, place: {}, alarms: {}, retention };
-  return JSON.parse(JSON.stringify(settingsOf(answers, "/relight.yaml").retention.policy));
+  return JSON.parse(JSON.stringify(settingsFromAnswers(answers, "/relight.yaml").retention.policy));
 }
 
 it("setup writes a policy that ends at the answer, and keeps the default without one", () => {

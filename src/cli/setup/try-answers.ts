@@ -18,7 +18,7 @@ import { probeStore } from "../../repository/store/probe-store.ts";
 import type { Store } from "../../repository/store/store.ts";
 import type { Context } from "../../system/context.ts";
 import { givenUnlock, storeOf } from "../options/repository-options.ts";
-import { placeOf } from "../options/take-from-configuration.ts";
+import { normalizeLocation } from "../options/take-from-configuration.ts";
 
 /** Makes the checks of `relight check` for the accounts, and describes them. Throws the first failure. */
 export async function tryServer(context: Context, settings: AgentSettings): Promise<string> {
@@ -113,7 +113,10 @@ export async function tryCopy(
   dryRun: boolean,
 ): Promise<Pick<TriedPlace, "text" | "isEmpty">> {
   if (!copy) return { text: "", isEmpty: false };
-  const [own, other] = [repository, copy.repository].map((one) => `${placeOf(one.repository)}/`) as [string, string];
+  const [own, other] = [repository, copy.repository].map((one) => `${normalizeLocation(one.repository)}/`) as [
+    string,
+    string,
+  ];
   if (own.startsWith(other) || other.startsWith(own))
     throw new RelightError("USAGE", "the off-site copy and the repository must not overlap", {
       hint: "Specify a different location for the copy.",

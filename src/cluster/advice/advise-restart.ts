@@ -8,7 +8,7 @@ import { serversWithoutTheirStreams } from "../plan/plan-lost-memory.ts";
 import type { View } from "../plan/view.ts";
 import { type Advice, type AdvisedStep, recoveryCommand, statusCommand } from "./advice.ts";
 import { consumerRiskTexts, findConsumersAtRisk } from "./consumers-at-risk.ts";
-import { decide, shortfalls, withRestores } from "./decide.ts";
+import { decide, shortfalls, withRestoreDecisions } from "./decide.ts";
 import { diskLossTexts, noReplicaTexts, shortfallTexts } from "./loss-texts.ts";
 import { lostRegions } from "./lost-region.ts";
 
@@ -44,7 +44,7 @@ export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advi
   const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot list"] : [])];
   const consumers = findConsumersAtRisk(view, servers);
   const withBackedUpConsumers = consumers.filter(({ isInRepository }) => isInRepository).map(({ key }) => key);
-  const words = withRestores(view, { ...view.request.words, gone: [], released: [], cluster: undefined }, [
+  const words = withRestoreDecisions(view, { ...view.request.words, gone: [], released: [], cluster: undefined }, [
     ...keysOf(alone),
     ...withBackedUpConsumers,
   ]);

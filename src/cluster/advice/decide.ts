@@ -39,7 +39,7 @@ export function shortfalls(view: View): readonly Shortfall[] {
  * Adds the words that restore `keys` even if programs have written to them since. Streams that a person may have deleted
  * are restored along with them only if the words have no other purpose.
  */
-export function withRestores(view: View, words: OperatorWords, keys: readonly string[]): OperatorWords {
+export function withRestoreDecisions(view: View, words: OperatorWords, keys: readonly string[]): OperatorWords {
   const { meant = [], lost = [] } = Object.groupBy(shortfalls(view), (one) => (one.mayBeMeant ? "meant" : "lost"));
   const withLostPositions = view.streams.filter((stream) =>
     findLostPositions(view, stream).some(({ isInRepository, mayBeRecreated }) => isInRepository && !mayBeRecreated),
@@ -77,7 +77,7 @@ export function decide(view: View, given: OperatorWords): DecidedRecovery {
     .filter(({ account, name }) => hasBackups && lossBlocker(withGone, account, name) !== null)
     .map(({ key }) => key);
   const relocation = given.cluster === undefined ? suggestRelocation(withGone) : {};
-  const words = withRestores(
+  const words = withRestoreDecisions(
     view,
     { ...given, ...relocation, released: [...new Set([...given.released, ...lacking])] },
     [],

@@ -1,6 +1,6 @@
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates, clusterOf } from "../plan/candidates.ts";
-import { coverageOfLoss, placed } from "../plan/coverage.ts";
+import { coverageOfLoss, placedStream } from "../plan/coverage.ts";
 import { findLostStreams } from "../plan/find-lost-streams.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
 import { serversOfKind, type View } from "../plan/view.ts";
@@ -49,7 +49,7 @@ function runningClusters(view: View): readonly string[] {
 function streamsToRestore(view: View): readonly StreamHealth[] {
   return findLostStreams(view).flatMap((loss) => {
     const coverage = coverageOfLoss(view, loss);
-    return coverage.backup === null ? [] : (placed(view, loss, coverage) ?? []);
+    return coverage.backup === null ? [] : (placedStream(view, loss, coverage) ?? []);
   });
 }
 

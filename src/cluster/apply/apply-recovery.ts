@@ -5,8 +5,8 @@ import { observeCluster } from "../observe/observe-cluster.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { checkNames } from "./check-names.ts";
-import { type ClusterSession, observersOf, withKeys } from "./cluster-session.ts";
-import { findBackups, savedStreams } from "./find-backups.ts";
+import { type ClusterSession, observersOf, resolveDecisionAccounts } from "./cluster-session.ts";
+import { backedUpStreamKeys, findBackups } from "./find-backups.ts";
 import { recoverCluster } from "./recover-cluster.ts";
 import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
 import { usableBackups } from "./usable-backups.ts";
@@ -45,7 +45,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const found = await findBackups(backups, request.repository);
   await using session = await connect();
   const { system } = session;
-  const { words, accept } = withKeys(request, session);
+  const { words, accept } = resolveDecisionAccounts(request, session);
   if (!system) {
     throw new RelightError("USAGE", "cluster recovery requires system account credentials", {
       hint: `Pass ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
@@ -58,7 +58,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
     });
   }
   const probe = await observeCluster({ ...observersOf(session), ledger: before, signal, clock });
-  checkNames(words, { probe, ledger: before, inBackups: savedStreams(found) });
+  checkNames(words, { probe, ledger: before, inBackups: backedUpStreamKeys(found) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
   const { refused } = await usableBackups(found, probe, { signal, onReading });
   onStart?.({ probe, ledger: before, refused });

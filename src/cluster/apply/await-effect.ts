@@ -7,7 +7,7 @@ import type { PlanRequest } from "../plan/plan-request.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
-import { judgeStep } from "./judge-step.ts";
+import { evaluateStep } from "./judge-step.ts";
 import { isBack, whatChanged } from "./what-changed.ts";
 
 export interface AwaitedEffect {
@@ -50,7 +50,7 @@ export async function awaitEffect(
     const later = await observer.probe();
     const clusterState = { ...request.clusterState, earlier, later };
     const view = viewOf({ ...request, clusterState, now: later.takenAt });
-    const { lacks, probes: needed, copying } = judgeStep(step, before, view);
+    const { lacks, probes: needed, copying } = evaluateStep(step, before, view);
     earlier = later;
     row = lacks.length === 0 ? row + 1 : 0;
     if (row >= needed) return [`verified after ${((clock.monotonic() - began) / 1000).toFixed(1)} s: ${text}`];

@@ -58,7 +58,7 @@ interface Decisions {
 }
 
 /** Puts the accounts' keys in the place of the names that a person typed. Throws USAGE for a name of several accounts. */
-export function withKeys(
+export function resolveDecisionAccounts(
   { words, accept = [] }: Decisions,
   { names }: ClusterSession,
 ): Decisions & { readonly accept: readonly string[] } {

@@ -8,7 +8,7 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isDirectory } from "../../system/files/make-directory.ts";
-import { settingsOf } from "../observe/describe-stream.ts";
+import { toStreamSettings } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, UsableBackup } from "../plan/plan-request.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { findInRepository, type RepositoryBackup } from "./find-in-repository.ts";
@@ -85,7 +85,7 @@ async function storedIn(
 }
 
 /** Names of the streams that have a backup. */
-export const savedStreams = ({ backups, inRepository = [] }: FoundBackups): readonly string[] =>
+export const backedUpStreamKeys = ({ backups, inRepository = [] }: FoundBackups): readonly string[] =>
   [...backups, ...inRepository].map(({ backup }) => backup.stream);
 
 /** The consumers as they are restored. Their leaders may have reported later positions. */
@@ -110,12 +110,17 @@ async function describeBackup(stored: StoredStream): Promise<DirectoryBackup> {
     lastSeq: numberOf(state?.last_seq),
     messages: numberOf(state?.messages),
     consumers: null,
-    settings: config ? settingsOf(config) : null,
+    settings: config ? toStreamSettings(config) : null,
     proven: false,
   };
   if (manifest === undefined) return { cluster: null, stored, backup };
   const { content, server, times, created = null } = manifest;
-  const proven = { ...backup, created, takenAt: times.started, settings: settingsOf(manifest.config as StreamConfig) };
+  const proven = {
+    ...backup,
+    created,
+    takenAt: times.started,
+    settings: toStreamSettings(manifest.config as StreamConfig),
+  };
   return { cluster: server?.cluster ?? null, stored, backup: withFacts(proven, withUnarchived(content, manifest)) };
 }
 
@@ -129,7 +134,7 @@ export function provenBy(
 ): DirectoryBackup {
   const { backup, stored } = found;
   const created = facts.inside?.created ?? backup.created;
-  const settings = backup.settings ?? (config ? settingsOf(config) : null);
+  const settings = backup.settings ?? (config ? toStreamSettings(config) : null);
   return { ...found, facts, stored: { ...stored, config }, backup: withFacts({ ...backup, created, settings }, facts) };
 }
 

@@ -9,7 +9,7 @@ import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { backupsBeforeLosses, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { settingsOf } from "../observe/describe-stream.ts";
+import { toStreamSettings } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, ConsumerReference, UsableBackup } from "../plan/plan-request.ts";
 import { readConsumerReferences } from "./consumer-references.ts";
 
@@ -129,7 +129,7 @@ function describeBackup(record: StreamRecord, path: string): UsableBackup {
     lastSeq: through,
     proven: true,
     consumers: describeConsumers(record),
-    settings: settingsOf(config),
+    settings: toStreamSettings(config),
     trace: { messages, firstSeq, lastSeq, firstTime, lastTime },
   };
 }

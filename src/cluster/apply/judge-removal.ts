@@ -1,4 +1,4 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
@@ -11,7 +11,7 @@ import { isKnown, knownOr } from "../state/known.ts";
  * streams must be whole. Peers on other dead servers do not count, because they have their own steps. Neither do
  * streams that no server held when the step was planned: they are restored later.
  */
-export function judgeRemoval({ target }: PlanStep, before: View, now: View): readonly string[] {
+export function evaluateRemoval({ target }: PlanStep, before: View, now: View): readonly string[] {
   const { server, peer } = target;
   if (server === null) return [];
   const lacks: string[] = [];
@@ -48,7 +48,7 @@ function streamLacks(stream: StreamHealth, before: View, now: View): readonly st
   const lacks: string[] = [...lessThanBefore(stream, before)];
   if (moving) lacks.push(`${key} is being reconfigured${seen?.desired ? `: ${seen.desired.description}` : ""}`);
   for (const { name, standing } of peers) {
-    if (alive.includes(name ?? "") && isKnown(standing) && !keepsUp(standing)) {
+    if (alive.includes(name ?? "") && isKnown(standing) && !isReplicaCaughtUp(standing)) {
       lacks.push(
         `the replica of ${key} on ${name} is ` +
           `${standing.lag > 0 ? `${standing.lag} entries behind` : "still catching up"}`,

@@ -11,7 +11,7 @@ import {
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { type View, viewOf } from "../plan/view.ts";
-import { judgeStep } from "./judge-step.ts";
+import { evaluateStep } from "./judge-step.ts";
 
 const viewIn = (situation: Situation): View => viewOf(sketchRequest(situation));
 const stepIn = (situation: Situation, id: string): PlanStep => {
@@ -19,7 +19,7 @@ const stepIn = (situation: Situation, id: string): PlanStep => {
   return steps.find((step) => step.id === id) ?? assert.fail(steps.map((step) => step.id).join());
 };
 const lacks = (id: string, before: Situation, now: Situation): readonly string[] =>
-  judgeStep(stepIn(before, id), viewIn(before), viewIn(now)).lacks;
+  evaluateStep(stepIn(before, id), viewIn(before), viewIn(now)).lacks;
 
 const memory = [remembered("ORDERS", ["n1", "n2", "n3"]), remembered("ONE", ["n3"])];
 const dead: Situation = {
@@ -39,7 +39,7 @@ const removal = "peer-remove:n3";
 describe("the effect of a removal", () => {
   it("CA-02: is complete when the server has left every group and its streams are whole, without waiting for lost streams", () => {
     assert.deepEqual(lacks(removal, dead, healed), []);
-    const { probes } = judgeStep(stepIn(dead, removal), viewIn(dead), viewIn(healed));
+    const { probes } = evaluateStep(stepIn(dead, removal), viewIn(dead), viewIn(healed));
     assert.equal(probes, 3);
   });
 

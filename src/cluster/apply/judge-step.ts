@@ -1,11 +1,11 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
-import { isCreatedAgain } from "../plan/merged-in-place.ts";
+import { isStreamRecreated } from "../plan/merged-in-place.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { judgeRemoval, lessThanBefore } from "./judge-removal.ts";
+import { evaluateRemoval, lessThanBefore } from "./judge-removal.ts";
 
 /** The progress of a step that was begun. Pure. */
 export interface Judgement {
@@ -21,13 +21,13 @@ export interface Judgement {
  * Compares the present state with the step's intended effect. `before` is the view that the step was planned from,
  * `now` is the newest. Steps that verify themselves, such as backups, have no missing effects.
  */
-export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
+export function evaluateStep(step: PlanStep, before: View, now: View): Judgement {
   const lacking = (lacks: readonly string[], probes = 1): Judgement => {
     return { lacks, probes, copying: lacks.length > 0 && isCopying(step, now) };
   };
   switch (step.verify.done) {
     case "member-gone-and-healed":
-      return lacking(judgeRemoval(step, before, now), 3);
+      return lacking(evaluateRemoval(step, before, now), 3);
     case "leader-stable":
       return step.target.consumer === null
         ? lacking(ofStream(step, now, leaderLacks), 3)
@@ -67,7 +67,9 @@ export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
 function isCopying({ target }: PlanStep, { streams }: View): boolean {
   return streams.some(({ account, name, moving, peers }) => {
     if (target.stream !== null && (account !== target.account || name !== target.stream)) return false;
-    return moving || peers.some(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));
+    return (
+      moving || peers.some(({ standing }) => isKnown(standing) && !standing.offline && !isReplicaCaughtUp(standing))
+    );
   });
 }
 
@@ -85,7 +87,7 @@ function goneLacks(step: PlanStep, before: View, now: View): readonly string[] {
     return [`cannot list the streams of account ${step.target.account}`];
   const [was, is] = [find(step, before)?.seen?.created, find(step, now)];
   // A controller has created it again. The restore merges with that one.
-  const isOther = is !== undefined && is.leader !== null && is.seen?.created !== was && isCreatedAgain(is);
+  const isOther = is !== undefined && is.leader !== null && is.seen?.created !== was && isStreamRecreated(is);
   return is === undefined || isOther ? [] : [`${keyOf(step)} still exists`];
 }
 
@@ -97,7 +99,9 @@ function ofStream(step: PlanStep, now: View, judge: (stream: StreamHealth) => re
 function leaderLacks({ key, leader, alive, dead, peers }: StreamHealth): readonly string[] {
   if (leader === null) return [`${key} has no leader`];
   const behind = peers.filter(({ name, standing }) => {
-    return alive.includes(name ?? "") && !dead.includes(name ?? "") && isKnown(standing) && !keepsUp(standing);
+    return (
+      alive.includes(name ?? "") && !dead.includes(name ?? "") && isKnown(standing) && !isReplicaCaughtUp(standing)
+    );
   });
   return behind.map(
     ({ name, standing }) =>

@@ -11,7 +11,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { type Allowances, needsConfirmation, nextStep } from "./next-step.ts";
+import { type Allowances, needsConfirmation, nextRecoveryStep } from "./next-step.ts";
 
 const planOf = (situation: Situation): ClusterPlan => planCluster(sketchRequest(situation));
 const all: Allowances = { accounts: new Set(["APP"]), only: undefined, done: new Set(), declined: new Set() };
@@ -34,17 +34,17 @@ const id = (step: PlanStep | null): string | null => step?.id ?? null;
 
 describe("the next step", () => {
   it("is the first ready step, and later steps are not listed as left", () => {
-    const next = nextStep(planOf(dead), all);
+    const next = nextRecoveryStep(planOf(dead), all);
     assert.deepEqual([id(next.step), id(next.wait), next.left], ["peer-remove:n3", null, []]);
   });
 
   it("does not exist in a plan without steps", () => {
     const none = { step: null, together: [], isOverdue: false, wait: null, waits: [], left: [] };
-    assert.deepEqual(nextStep(planOf({ servers: ["n1", "n2", "n3"] }), all), none);
+    assert.deepEqual(nextRecoveryStep(planOf({ servers: ["n1", "n2", "n3"] }), all), none);
   });
 
   it("is a wait for a server that may return, if nothing can be done", () => {
-    const next = nextStep(planOf({ ...dead, words: {} }), all);
+    const next = nextRecoveryStep(planOf({ ...dead, words: {} }), all);
     assert.deepEqual([id(next.step), id(next.wait), next.left], [null, "wait:server:n3", []]);
   });
 
@@ -53,7 +53,7 @@ describe("the next step", () => {
       { ...all, only: new Set(["restore:APP/ONE"]) },
       { ...all, declined: new Set(["peer-remove:n3"]) },
       { ...all, done: new Set(["peer-remove:n3"]) },
-    ].map((allowances) => nextStep(planOf(dead), allowances));
+    ].map((allowances) => nextRecoveryStep(planOf(dead), allowances));
     for (const { step } of reasons) assert.equal(step, null);
     const texts = reasons.map(({ left }) => left.map(({ text }) => text));
     assert.deepEqual(texts, [
@@ -64,15 +64,18 @@ describe("the next step", () => {
   });
 
   it("CA-10: is none of an account without a credential", () => {
-    const next = nextStep(planOf(lost), { ...all, accounts: new Set(["OTHER"]) });
+    const next = nextRecoveryStep(planOf(lost), { ...all, accounts: new Set(["OTHER"]) });
     assert.equal(next.step, null);
     assert.match(
       next.left[0]?.text ?? "",
       /step "restore APP\/ONE" was skipped because there are no credentials for account APP/,
     );
     assert.equal(next.left[0]?.account, "APP");
-    assert.equal(id(nextStep(planOf(lost), { ...all, accounts: new Set(["OTHER", "APP"]) }).step), "restore:APP/ONE");
-    assert.equal(id(nextStep(planOf(lost), all).step), "restore:APP/ONE");
+    assert.equal(
+      id(nextRecoveryStep(planOf(lost), { ...all, accounts: new Set(["OTHER", "APP"]) }).step),
+      "restore:APP/ONE",
+    );
+    assert.equal(id(nextRecoveryStep(planOf(lost), all).step), "restore:APP/ONE");
   });
 
   it("CA-08: is none of a failed stream, nor one that depends on it, but other streams continue", () => {
@@ -88,7 +91,7 @@ describe("the next step", () => {
       ["restore:APP/ONE ready", "restore:APP/COPY later", "restore:APP/TWO ready"],
     );
     const error = { code: "RESTORE_REFUSED", message: "no room", hint: "make some" } as const;
-    const { step, left } = nextStep(plan, {
+    const { step, left } = nextRecoveryStep(plan, {
       ...all,
       failed: new Map([["APP/ONE", { step: "restore:APP/ONE", error }]]),
     });
@@ -111,7 +114,7 @@ describe("the next step", () => {
       );
       const plan = planOf({ servers: ["n1", "n2", "n3"], memory, backups: [backup("COPY"), backup("ONE")], ...copy });
       const failed = new Map([[step.slice(step.indexOf(":") + 1), { step, error }]]);
-      return nextStep(plan, { ...all, failed, deleted: new Set(deleted) });
+      return nextRecoveryStep(plan, { ...all, failed, deleted: new Set(deleted) });
     };
     const stub = { streams: [replicated("COPY", ["+n3"], "n3", { lastSeq: 0 })] };
     const origin = next("delete-stub:APP/COPY", stub, ["APP/ONE"]);
@@ -122,8 +125,8 @@ describe("the next step", () => {
   it("CA-19: restores a deleted stream before another server is removed", () => {
     const memory = [...(dead.memory ?? []), remembered("ONE", ["n9"], { deletedAt: before(5_000) })];
     const plan = planOf({ ...dead, memory, backups: [backup("ONE")] });
-    assert.equal(id(nextStep(plan, all).step), "peer-remove:n3");
-    assert.equal(id(nextStep(plan, { ...all, deleted: new Set(["APP/ONE"]) }).step), "restore:APP/ONE");
+    assert.equal(id(nextRecoveryStep(plan, all).step), "peer-remove:n3");
+    assert.equal(id(nextRecoveryStep(plan, { ...all, deleted: new Set(["APP/ONE"]) }).step), "restore:APP/ONE");
   });
 
   it("CA-11: runs together with ready steps of the same kind, but members are changed one at a time", () => {
@@ -134,7 +137,7 @@ describe("the next step", () => {
       words: { restore: [...names, "COPY"].map((name) => `APP/${name}`) },
       backups: [...names, "COPY"].map((name) => backup(name)),
     });
-    const { step, together } = nextStep(many, { ...all, done: new Set(["restore:APP/S11"]) });
+    const { step, together } = nextRecoveryStep(many, { ...all, done: new Set(["restore:APP/S11"]) });
     assert.equal(id(step), "restore:APP/S10");
     assert.deepEqual(
       together.map((one) => one.id),
@@ -142,7 +145,7 @@ describe("the next step", () => {
       "neither one that was done, nor the copy, whose origin comes first",
     );
     const two = planOf({ ...dead, servers: ["n1", "n2", "!n3", "n4", "!n5", "n6"], words: { gone: ["n3", "n5"] } });
-    assert.deepEqual(nextStep(two, all).together, []);
+    assert.deepEqual(nextRecoveryStep(two, all).together, []);
   });
 
   it("leaves blocked steps to a person, with every hint", () => {
@@ -151,7 +154,7 @@ describe("the next step", () => {
       streams: [unanswered("ONE")],
       memory: [remembered("ONE", ["n3"])],
     };
-    const { step, left } = nextStep(planOf(blocked), all);
+    const { step, left } = nextRecoveryStep(planOf(blocked), all);
     assert.equal(step, null);
     const removal = left.find((one) => one.step === "peer-remove:n3");
     assert.match(removal?.text ?? "", /all replicas would be lost/);

@@ -35,7 +35,7 @@ export interface NextStep {
   readonly left: readonly LeftOver[];
 }
 
-export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
+export function nextRecoveryStep(plan: ClusterPlan, allowances: Allowances): NextStep {
   const left: LeftOver[] = [];
   const ready: PlanStep[] = [];
   const waits: PlanStep[] = [];

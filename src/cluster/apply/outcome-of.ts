@@ -34,7 +34,7 @@ export interface EndedRun {
 /**
  * The outcome of a run. `status` says how the run ended. Failed steps and leftovers can make the final status worse.
  */
-export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
+export function buildRecoveryOutcome(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
   const { begun, seconds, steps, tally, checks, found, plan, ledger, audit } = run;
   const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, hint: error.hint }));
   const all = [...checks, ...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);

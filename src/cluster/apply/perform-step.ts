@@ -30,7 +30,7 @@ import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
 import { lossAfter, lossesBefore } from "./recovery-losses.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
-import { carryOut } from "./steps/carry-out.ts";
+import { executeStep } from "./steps/carry-out.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
 export interface StepExecution {
@@ -106,7 +106,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   try {
     await share();
     begun = true;
-    const done = await carryOut({
+    const done = await executeStep({
       step,
       view,
       ...request,

@@ -10,16 +10,16 @@ import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import { missingHint } from "../plan/missing-streams.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { defaultThresholds, isNamed, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
-import { ask } from "../plan/simple-steps.ts";
+import { defaultThresholds, isNamedByOperator, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import { askOperatorStep } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { checkNames } from "./check-names.ts";
-import { type ClusterSession, observersOf, withKeys } from "./cluster-session.ts";
-import { findBackups, savedStreams, withEarlierBackups } from "./find-backups.ts";
+import { type ClusterSession, observersOf, resolveDecisionAccounts } from "./cluster-session.ts";
+import { backedUpStreamKeys, findBackups, withEarlierBackups } from "./find-backups.ts";
 import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request for a plan. */
@@ -59,7 +59,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   await checkLedger(request.ledger);
   const given = await findBackups(request.backups, request.repository);
   await using session = await request.connect();
-  const { words, accept } = withKeys(request, session);
+  const { words, accept } = resolveDecisionAccounts(request, session);
   const connection = session.system ?? session.account?.connection;
   if (!connection?.info?.cluster) {
     throw new RelightError("USAGE", "cannot plan a recovery: the server is not part of a cluster", {
@@ -71,7 +71,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const known = await openLedger(request.ledger, connection, request.repository);
   const found =
     known.path === null ? given : await withEarlierBackups(given, known.before, recoveryPlaces(known.path).newBackups);
-  const inBackups = savedStreams(found);
+  const inBackups = backedUpStreamKeys(found);
   const clusterState = await readClusterState({
     ...observersOf(session),
     ledger: known.before,
@@ -88,7 +88,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const ledger =
     file.path === null
       ? mergeLedger(emptyLedger, clusterState)
-      : await mergeLedgerFile(file.path, clusterState, accept, inBackups, (key) => isNamed(words, key));
+      : await mergeLedgerFile(file.path, clusterState, accept, inBackups, (key) => isNamedByOperator(words, key));
   const needed = unsettledStreams(known.before, words.restore);
   const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
   const now = timestamp(request);
@@ -104,7 +104,7 @@ export function planWithDoubts(request: PlanRequest): ClusterPlan {
   const steps = lessThanBackups(viewOf(request))
     .filter(({ health }) => health !== null)
     .map(({ account, name, key, text }) =>
-      ask(`missing:${key}`, text, missingHint(key), { target: { account, stream: name } }),
+      askOperatorStep(`missing:${key}`, text, missingHint(key), { target: { account, stream: name } }),
     );
   if (steps.length === 0) return plan;
   return { ...plan, steps, outlook: "blocked", complete: false, summary: "Manual action is required to continue." };

@@ -18,7 +18,7 @@ import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import type { ManualCheck } from "../state/ledger.ts";
-import { type FoundBackups, savedStreams } from "./find-backups.ts";
+import { backedUpStreamKeys, type FoundBackups } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
 import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
@@ -142,7 +142,7 @@ export class RecoveryBackups {
 
   /** Names of the streams that have any backup, even a damaged one. */
   get streams(): readonly string[] {
-    return savedStreams(this.#found);
+    return backedUpStreamKeys(this.#found);
   }
 }
 

@@ -16,9 +16,9 @@ import { changeLedgerFile, mergeLedgerFile, readLedgerFile } from "../ledger/led
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
-import { type MissingStream, missingStreams } from "../plan/missing-streams.ts";
+import { findMissingStreams, type MissingStream } from "../plan/missing-streams.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { defaultThresholds, isNamed, type PlanRequest } from "../plan/plan-request.ts";
+import { defaultThresholds, isNamedByOperator, type PlanRequest } from "../plan/plan-request.ts";
 import { fewerReplicas } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import { type ManualCheck, streamKey, withChecks } from "../state/ledger.ts";
@@ -27,8 +27,8 @@ import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
-import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
-import { manualChecks, outcomeOf } from "./outcome-of.ts";
+import { type Allowances, isForServer, leftOf, nextRecoveryStep } from "./next-step.ts";
+import { buildRecoveryOutcome, manualChecks } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
 import type { RecoveryBackups } from "./recovery-backups.ts";
 import { recoveryLossReport } from "./recovery-losses.ts";
@@ -113,7 +113,7 @@ export class Recovery {
     for (;;) {
       this.#options.signal?.throwIfAborted();
       const { plan, planned } = await this.#replan();
-      const { step, together, isOverdue, wait, waits, left } = nextStep(plan, this.#allowances(planned));
+      const { step, together, isOverdue, wait, waits, left } = nextRecoveryStep(plan, this.#allowances(planned));
       const verdict = this.#timer.judge(plan, planned.clusterState.later, clock.monotonic());
       if (verdict === "over" || (verdict === "wait" && clock.monotonic() >= waitUntil)) {
         return this.#outcome("left", [
@@ -229,7 +229,7 @@ export class Recovery {
     });
     // `accept` refers to the streams as the first probe found them, so it applies only once.
     const accept = this.#plan === null ? this.#request.accept : [];
-    const isLost = (key: string): boolean => isNamed(this.#request.words, key);
+    const isLost = (key: string): boolean => isNamedByOperator(this.#request.words, key);
     const ledger = await mergeLedgerFile(this.#request.ledger, clusterState, accept, this.#backups.streams, isLost);
     const planned: PlanRequest = {
       clusterState,
@@ -289,7 +289,7 @@ export class Recovery {
     const restored = this.#restored.get(step.target.account ?? "") ?? new Map<string, number>();
     this.#restored.set(step.target.account ?? "", restored);
     const { repository, words } = this.#request;
-    const isAskedFor = isNamed(words, streamOfStep(step.target) ?? "");
+    const isAskedFor = isNamedByOperator(words, streamOfStep(step.target) ?? "");
     const { record, backups, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
@@ -331,7 +331,7 @@ export class Recovery {
 
   #missing(): readonly MissingStream[] {
     const view = this.#planned && viewOf(this.#planned);
-    return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
+    return view === null ? [] : [...findMissingStreams(view), ...this.#backups.missedWithoutBackup(view)];
   }
 
   /** Takes the checks out of the ledger, also those of a killed run. */
@@ -369,7 +369,7 @@ export class Recovery {
       ...(status === "recovered" && this.#released.size === 0 ? [] : this.#refused),
       ...(await endSharedRecovery(this.#shared)),
     ];
-    return outcomeOf(status, {
+    return buildRecoveryOutcome(status, {
       missing,
       lossReport,
       released: [...this.#released].sort(),

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { buildManifest } from "../../backup/stream/build-manifest.ts";
 import { captureArchive } from "../../backup/stream/capture-archive.ts";
-import { judgeBackup } from "../../backup/stream/judge-backup.ts";
+import { evaluateBackup } from "../../backup/stream/judge-backup.ts";
 import { RelightError } from "../../errors.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../../formats/directory/backup-json.ts";
 import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
@@ -54,7 +54,7 @@ export async function salvageStream(session: Session, options: SalvageOptions): 
     },
   });
   const after = await session.api.streamInfo(stream);
-  const verdict = judgeBackup({ before, after, state: received.state, report: received.checked.report });
+  const verdict = evaluateBackup({ before, after, state: received.state, report: received.checked.report });
   if (!verdict.complete) {
     throw new RelightError(
       "SNAPSHOT_INCOMPLETE",

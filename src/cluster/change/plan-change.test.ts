@@ -11,7 +11,7 @@ import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import { chosenStreams } from "../verify/verify-cluster.ts";
+import { selectStreamsToVerify } from "../verify/verify-cluster.ts";
 import type { ChangePlan, StreamChange } from "./group-facts.ts";
 import { planChange } from "./plan-change.ts";
 
@@ -389,5 +389,5 @@ it("a change and a verification take the name of a bucket for its stream", () =>
   const probe = sketchProbe(four, [sketchStream("KV_conf", { peers: ["+n1", "+n2", "+n3"], leader: "n1" })]);
   const request = { ...requestOf({}), clusterState: sketchClusterState(probe) };
   const { step } = planChange(request, { verb: "step-down", stream: "conf", preferred: null });
-  assert.deepEqual([step.target.stream, chosenStreams(probe, ["conf"])[0]?.name], ["KV_conf", "KV_conf"]);
+  assert.deepEqual([step.target.stream, selectStreamsToVerify(probe, ["conf"])[0]?.name], ["KV_conf", "KV_conf"]);
 });

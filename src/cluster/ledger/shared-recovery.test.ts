@@ -8,7 +8,7 @@ import { RelightError } from "../../errors.ts";
 import { newKeyPair } from "../../repository/packs/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { findStream, type Ledger, type LedgerStream, withStream } from "../state/ledger.ts";
+import { findStream, type Ledger, type LedgerStream, updateLedgerStream } from "../state/ledger.ts";
 import { recoveryPlaces } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
 import { SharedRecovery } from "./shared-recovery.ts";
@@ -66,7 +66,7 @@ async function scene(directory: string) {
       known,
       one: known && findStream(known, "APP", "ONE"),
       set: (changes: Partial<LedgerStream>) =>
-        note((all) => withStream(all, "APP/ONE", (one) => ({ ...one, ...changes }))),
+        note((all) => updateLedgerStream(all, "APP/ONE", (one) => ({ ...one, ...changes }))),
     };
   };
   return { store, owner, warnings, host };

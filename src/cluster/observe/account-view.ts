@@ -111,7 +111,11 @@ async function askStream(api: JetStreamApi, name: string, timeoutMs: number): Pr
 }
 
 /** Names of a stream's consumers, even dead ones. */
-export async function consumerNames(api: JetStreamApi, stream: string, timeoutMs: number): Promise<Known<string[]>> {
+export async function fetchConsumerNames(
+  api: JetStreamApi,
+  stream: string,
+  timeoutMs: number,
+): Promise<Known<string[]>> {
   try {
     return await api.consumerNames(stream, { timeoutMs });
   } catch (error) {

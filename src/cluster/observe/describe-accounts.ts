@@ -8,7 +8,7 @@ import { isKnown, isUnknown, type Known, knownOr } from "../state/known.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
 import type { AccountView, StreamView } from "./account-view.ts";
 import { describeConsumers } from "./describe-consumers.ts";
-import { describeStream, type StreamReplica, settingsOf } from "./describe-stream.ts";
+import { describeStream, type StreamReplica, toStreamSettings } from "./describe-stream.ts";
 import type { AccountDetail } from "./server-answers.ts";
 import type { SystemView } from "./system-view.ts";
 
@@ -74,7 +74,7 @@ async function describeAccount(
       ? ({ unseen: "no-answer" } as const)
       : await describeConsumers({
           stream: name,
-          settings: config ? settingsOf(config) : { unseen: "no-answer" },
+          settings: config ? toStreamSettings(config) : { unseen: "no-answer" },
           replicas,
           home: info?.cluster?.leader,
           api,

@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type { ObservedConsumer, StreamSettings } from "../state/observed-stream.ts";
-import { askConsumer, consumerNames } from "./account-view.ts";
+import { askConsumer, fetchConsumerNames } from "./account-view.ts";
 import { describeGroup, type Testimony } from "./describe-group.ts";
 import type { StreamReplica } from "./describe-stream.ts";
 import type { ConsumerDetail, GroupAnswer } from "./server-answers.ts";
@@ -42,7 +42,7 @@ export async function describeConsumers(question: ConsumersQuestion): Promise<Kn
   const told = testimoniesByName(isKnown(replicas) ? replicas : []);
   const local = [...told.keys()];
   if (!mayHaveSome && local.length === 0) return [];
-  const names = api ? await consumerNames(api, stream, timeoutMs) : { unseen: "no-account-credential" as const };
+  const names = api ? await fetchConsumerNames(api, stream, timeoutMs) : { unseen: "no-account-credential" as const };
   if (isUnknown(names) && local.length === 0) return names;
   const all = [...new Set([...(isKnown(names) ? names : []), ...local])].sort();
   const byName = new Map<string, ObservedConsumer>();
@@ -60,12 +60,12 @@ async function describeOrAsk(
   own: readonly ConsumerTestimony[],
 ): Promise<ObservedConsumer | undefined> {
   const streamConfig = isKnown(replicas) ? replicas.find(({ detail }) => detail.config)?.detail.config : undefined;
-  const observed = describeConsumer(name, settings, own, { unseen: "no-answer" }, streamConfig);
+  const observed = toObservedConsumer(name, settings, own, { unseen: "no-answer" }, streamConfig);
   if (!api || (isKnown(observed.leader) && observed.leader !== null)) return observed;
   const info = await askConsumer(api, stream, name, timeoutMs);
   if (info === undefined) return undefined;
-  if (isUnknown(info)) return own.length > 0 ? observed : describeConsumer(name, settings, [], info);
-  return describeConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" }, streamConfig);
+  if (isUnknown(info)) return own.length > 0 ? observed : toObservedConsumer(name, settings, [], info);
+  return toObservedConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" }, streamConfig);
 }
 
 function testimoniesByName(replicas: readonly StreamReplica[]): Map<string, ConsumerTestimony[]> {
@@ -88,7 +88,7 @@ function testimonyOf(info: ConsumerInfo, home = ""): ConsumerTestimony {
 }
 
 /** Puts a consumer together from the reports of it. `why`: used for what nobody reported. */
-export function describeConsumer(
+export function toObservedConsumer(
   name: string,
   settings: Known<StreamSettings>,
   told: readonly ConsumerTestimony[],

@@ -50,7 +50,7 @@ export function describeStream(evidence: StreamEvidence): ObservedStream {
     account,
     name,
     answer,
-    config: config ? settingsOf(config) : why,
+    config: config ? toStreamSettings(config) : why,
     created: createdOf(info, group.leader, led, details) ?? why,
     raftGroup: spoken ? (raftGroup ?? null) : why,
     leader: spoken ? group.leader : why,
@@ -99,7 +99,7 @@ function testimoniesOf(info: StreamInfo | undefined, details: readonly StreamRep
   return own.length > 0 || !member ? own : [{ server: member.name, group: cluster }];
 }
 
-export function settingsOf(config: StreamConfig): StreamSettings {
+export function toStreamSettings(config: StreamConfig): StreamSettings {
   return {
     replicas: config.num_replicas || 1,
     storage: config.storage ?? "file",

@@ -14,7 +14,7 @@ import {
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import { missingStreams } from "./missing-streams.ts";
+import { findMissingStreams } from "./missing-streams.ts";
 import { noteBegun } from "./note-done.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import { viewOf } from "./view.ts";
@@ -23,7 +23,7 @@ const created = "2026-01-01T00:00:00Z";
 const own = backup("ONE", 500, { created });
 const earlier = backup("ONE", 9_000, { created: "2025-01-01T00:00:00Z", takenAt: before(9e8), path: "earlier" });
 const missing = (situation: Situation): readonly string[] =>
-  missingStreams(viewOf(sketchRequest(situation))).map(({ key }) => key);
+  findMissingStreams(viewOf(sketchRequest(situation))).map(({ key }) => key);
 const empty = replicated("ONE", ["+n1"], "n1", { lastSeq: 0 });
 
 describe("the backup that a stream comes back from", () => {

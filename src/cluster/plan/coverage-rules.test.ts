@@ -11,7 +11,15 @@ import {
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
 import type { LedgerConsumer, LedgerStream } from "../state/ledger.ts";
-import { blockersOf, type Coverage, coverageOf, coverageOfLoss, givenUp, lossBlocker, placed } from "./coverage.ts";
+import {
+  blockersOf,
+  type Coverage,
+  coverageOf,
+  coverageOfLoss,
+  givenUp,
+  lossBlocker,
+  placedStream,
+} from "./coverage.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 import { defaultThresholds, type UsableBackup } from "./plan-request.ts";
 import { type View, viewOf } from "./view.ts";
@@ -267,7 +275,7 @@ describe("the restore of a lost stream", () => {
   it("takes the placement from the stream, or else from its backup", () => {
     const settingsOf = (sketch: Sketch) => {
       const view = viewWith(sketch);
-      return placed(view, lostIn(view), coverageOf(view, "APP", "ONE"))?.settings?.replicas;
+      return placedStream(view, lostIn(view), coverageOf(view, "APP", "ONE"))?.settings?.replicas;
     };
     const { config } = replicated("ONE", ["+n1", "+n2"], "n1");
     const backups = [saved(500, { settings: "replicas" in config ? config : null })];

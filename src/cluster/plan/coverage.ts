@@ -73,7 +73,7 @@ export function coverageOf(view: View, account: string, name: string, which: "la
     isOwn,
     unsure,
     consumersBehind,
-    released: isReleased(view, account, name),
+    released: isLossAllowed(view, account, name),
     fresh: covered && wasWatched && hasEveryConsumer && isRecent(view, backup),
     text: coverageText(view, { account, name, created, baseline, backup, isOwn, unsure, unwatched }),
   };
@@ -140,7 +140,7 @@ function homesOf(view: View, key: string): readonly ServerHealth[] {
 const isRecent = ({ request: { now, thresholds } }: View, { takenAt }: UsableBackup): boolean =>
   Date.parse(now) - Date.parse(takenAt) <= thresholds.freshBackupMs;
 
-export const isReleased = ({ request: { words } }: View, account: string, name: string): boolean =>
+export const isLossAllowed = ({ request: { words } }: View, account: string, name: string): boolean =>
   words.released.includes(streamKey(account, name)) || words.released.includes(`${account}/*`);
 
 /** What the ledger has to remember of a stream whose last replica is given up. */
@@ -199,7 +199,7 @@ function damageBlockers({ health }: LostStream, { released }: Coverage): readonl
  * A lost stream with the placement that its restore will use. A dead stream does not report its placement, so that comes
  * from its backup. The operator can override it.
  */
-export function placed({ request }: View, { health }: LostStream, { backup }: Coverage): StreamHealth | null {
+export function placedStream({ request }: View, { health }: LostStream, { backup }: Coverage): StreamHealth | null {
   if (health === null) return null;
   const settings = health.settings ?? backup?.settings ?? null;
   if (settings === null) return health;

@@ -18,7 +18,7 @@ function countUnreadable(mirror: StreamHealth | null | undefined): number {
 
 export const isDamagedMirror = (mirror: StreamHealth | null | undefined): boolean => countUnreadable(mirror) > 0;
 
-export const damageText = (mirror: StreamHealth): string =>
+export const mirrorDamageText = (mirror: StreamHealth): string =>
   `mirror ${mirror.key} was corrupted by the server: at least ${countText(countUnreadable(mirror), "message")} ` +
   "cannot be read or backed up";
 
@@ -27,7 +27,7 @@ export function damagedMirrorBlocker(mirror: StreamHealth): Blocker {
   const { key } = mirror;
   return {
     code: "damaged-mirror",
-    text: damageText(mirror),
+    text: mirrorDamageText(mirror),
     hint:
       `To delete the mirror and restore it from backup, rerun with ${shellCommand`--allow-loss ${key}`}. ` +
       "Messages that exist only in the mirror will be lost. " +

@@ -5,10 +5,10 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { type LedgerStream, type StreamLoss, streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
-import { damageText, isDamagedMirror } from "./damaged-mirrors.ts";
+import { isDamagedMirror, mirrorDamageText } from "./damaged-mirrors.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { verifications, waitStep } from "./make-step.ts";
-import { isNamed, type UsableBackup } from "./plan-request.ts";
+import { isNamedByOperator, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream to be restored. */
@@ -84,7 +84,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
     const messages = health?.state?.messages ?? 0;
     const isAwaited = view.memory.get(key)?.owed != null;
     // A deletion by Relight counts like --restore, but not if new messages arrived under the name since.
-    const named = mayRestoreUnattended(view, key) && (messages === 0 || isNamed(view.request.words, key));
+    const named = mayRestoreUnattended(view, key) && (messages === 0 || isNamedByOperator(view.request.words, key));
     if (kind !== "emptied" && !named && !isAwaited) {
       block(
         "on-purpose",
@@ -113,7 +113,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
   }
   for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);
   for (const { account, name, key, health, same, text, backup } of lessThanBackups(view)) {
-    const named = isNamed(view.request.words, key);
+    const named = isNamedByOperator(view.request.words, key);
     if (losses.has(key) || !(same || named)) continue;
     const blockers = (health?.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
     const stub = health !== null;
@@ -123,7 +123,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
   for (const health of view.streams.filter(isDamagedMirror)) {
     const { account, name, key } = health;
     if (losses.has(key)) continue;
-    losses.set(key, { account, name, key, health, why: damageText(health), blockers: [], stub: true });
+    losses.set(key, { account, name, key, health, why: mirrorDamageText(health), blockers: [], stub: true });
   }
   return [...losses.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
@@ -196,7 +196,7 @@ function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null
 
 /** The operator asked to restore the stream, or Relight itself deleted it: nobody has to be asked. */
 export function mayRestoreUnattended(view: View, key: string): boolean {
-  return isNamed(view.request.words, key) || isDeletedByRelight(view, key);
+  return isNamedByOperator(view.request.words, key) || isDeletedByRelight(view, key);
 }
 
 /** Relight deleted the stream, or removed the last server that had it. */

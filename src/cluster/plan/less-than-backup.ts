@@ -6,7 +6,7 @@ import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { creationTimes, isBackupOf } from "../state/stream-identity.ts";
-import { isNamed, type UsableBackup } from "./plan-request.ts";
+import { isNamedByOperator, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream that holds less than its backup. That is a loss, because sequences never go back by themselves. */
@@ -74,7 +74,7 @@ function judgeAll(
   const since = accepted[key] ?? "";
   // The repository keeps these until a person gives them up. That somebody deleted the stream does not say so.
   const decided = since === deletedOnRequest[key] ? "" : since;
-  const from = isNamed(view.request.words, key) && view.streamsByKey.has(key) ? decided : since;
+  const from = isNamedByOperator(view.request.words, key) && view.streamsByKey.has(key) ? decided : since;
   const present = backups.filter(({ takenAt, role }) => takenAt > from && role !== "superseded");
   const earlier = backups
     .filter(({ takenAt, role }) => takenAt > decided && role === "superseded" && view.streamsByKey.has(key))

@@ -19,7 +19,7 @@ export function isMergedInPlace({ health, cutOff, another }: LostStream, backup:
   if (isDamagedMirror(health)) return false;
   const { name, settings, state, remembered } = health;
   // A controller would only create it once more.
-  if (!cutOff && remembered?.deletedAt != null && isCreatedAgain(health)) return true;
+  if (!cutOff && remembered?.deletedAt != null && isStreamRecreated(health)) return true;
   // Its origin has lived on, and may not keep what the mirror has copied since.
   if (!cutOff && settings?.mirror && remembered?.owed && continuesBackup(remembered.owed, state)) return true;
   // A copy would fill up from an origin that is back before it.
@@ -32,7 +32,7 @@ export function isMergedInPlace({ health, cutOff, another }: LostStream, backup:
 }
 
 /** Whether a stream has another creation time than the lost one. A stub that the cluster makes keeps it. Pure. */
-export function isCreatedAgain({ seen, remembered }: StreamHealth): boolean {
+export function isStreamRecreated({ seen, remembered }: StreamHealth): boolean {
   const created = seen && knownOr(seen.created, null);
   return created !== null && remembered !== null && !isAmong(created, knownTimes(remembered));
 }

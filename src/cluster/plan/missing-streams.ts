@@ -16,7 +16,7 @@ export interface MissingStream {
  * Decides whether all streams are whole: compares what the ledger remembers and what the backups hold with what is
  * there now. It does not matter why a stream has less, or what was done about it. Empty: all are whole. Pure.
  */
-export function missingStreams(view: View): readonly MissingStream[] {
+export function findMissingStreams(view: View): readonly MissingStream[] {
   const missing = new Map<string, MissingStream>();
   for (const { kind, account, stream, text } of view.regressions) {
     const key = streamKey(account, stream);

@@ -5,9 +5,9 @@ import {
   type LedgerStream,
   type PendingConsumer,
   streamKey,
+  updateLedgerStream,
   withEntry,
   withoutBaseline,
-  withStream,
 } from "../state/ledger.ts";
 import { mergeBegan, notePendingRestores } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
@@ -37,8 +37,8 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
       };
     case "step-down":
       if (key === null) return ledger;
-      if (consumer === null) return withStream(ledger, key, (one) => ({ ...one, stepDownAt: at }));
-      return withStream(ledger, key, (one) => ({
+      if (consumer === null) return updateLedgerStream(ledger, key, (one) => ({ ...one, stepDownAt: at }));
+      return updateLedgerStream(ledger, key, (one) => ({
         ...one,
         consumers: one.consumers.map((known) => (known.name === consumer ? { ...known, stepDownAt: at } : known)),
       }));
@@ -46,20 +46,28 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
       // If this takes several steps, the first number counts.
       return key === null
         ? ledger
-        : withStream(ledger, key, (one) => ({ ...one, scaledFrom: one.scaledFrom ?? one.replicas, stepDownAt: null }));
+        : updateLedgerStream(ledger, key, (one) => ({
+            ...one,
+            scaledFrom: one.scaledFrom ?? one.replicas,
+            stepDownAt: null,
+          }));
     case "scale-up":
-      return key === null ? ledger : withStream(ledger, key, (one) => ({ ...one, scaledFrom: null }));
+      return key === null ? ledger : updateLedgerStream(ledger, key, (one) => ({ ...one, scaledFrom: null }));
     case "delete-stub":
       if (key === null) return ledger;
       // The entry stays for a while, so that the same command can be run again with the stream's name.
       if (isDiscard(step))
-        return withStream(ledger, key, (one) => ({ ...withoutBaseline(one), scaledFrom: null, goneOnRequestAt: at }));
+        return updateLedgerStream(ledger, key, (one) => ({
+          ...withoutBaseline(one),
+          scaledFrom: null,
+          goneOnRequestAt: at,
+        }));
       // From now on it is known why the stream is missing: it will be restored.
-      return withStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
+      return updateLedgerStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
     case "restore":
       return key === null
         ? ledger
-        : withStream(step.arguments.newer === null ? ledger : withMerged(ledger, key, at), key, (one) => ({
+        : updateLedgerStream(step.arguments.newer === null ? ledger : withMerged(ledger, key, at), key, (one) => ({
             ...withoutBaseline(one),
             restoredFrom: originsOf(one, step.arguments.created),
             scaledFrom: pendingReplicas(one, step),
@@ -69,7 +77,7 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
       // The undo may have rebuilt the stream, which gives it and its consumers new creation times.
       return key === null
         ? ledger
-        : withStream(withMerged(ledger, key, at), key, (one) => ({
+        : updateLedgerStream(withMerged(ledger, key, at), key, (one) => ({
             ...withoutBaseline(one),
             restoredFrom: originsOf(one, step.arguments.created),
             owedConsumers: owedConsumers(one),
@@ -124,12 +132,12 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
       const key = streamKey(account, stream);
       // A person chose between two streams of this name. The backups of the other one show no loss any more.
       const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;
-      return withStream({ ...withPending, accepted }, key, (one) => ({ ...one, deletedAt: at }));
+      return updateLedgerStream({ ...withPending, accepted }, key, (one) => ({ ...one, deletedAt: at }));
     }
     case "restore":
       return account === null || stream === null
         ? ledger
-        : withStream(
+        : updateLedgerStream(
             withEntry(
               notePendingRestores(ledger, givesUp, mergeBegan, at),
               { account, name: stream, created: step.arguments.created },

@@ -12,7 +12,7 @@ import { planMetaDown } from "./plan-meta-down.ts";
 import { planWithMetaLeader } from "./plan-meta-up.ts";
 import type { PlanRequest } from "./plan-request.ts";
 import { isLeftToRepository } from "./saved-account.ts";
-import { ask, fewerReplicas, holdStep } from "./simple-steps.ts";
+import { askOperatorStep, fewerReplicas, holdStep } from "./simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "./view.ts";
 
 /** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/design/cluster-plan.md. */
@@ -86,7 +86,7 @@ function unopenedSteps({ request }: View): readonly PlanStep[] {
   return (request.clusterState.later.sight.unopened ?? [])
     .filter(({ account }) => !request.words.released.includes(`${account}/*`))
     .map(({ account, reason, hint }) =>
-      ask(
+      askOperatorStep(
         `account ${account}`,
         `failed to connect to account ${account}, so its streams cannot be recovered: ${reason}`,
         hint,
@@ -247,7 +247,7 @@ function planStandalone(view: View, server: string): readonly PlanStep[] {
   return view.regressions
     .filter(({ certain }) => certain)
     .map(({ account, stream, consumer, text }) =>
-      ask(
+      askOperatorStep(
         `alone:${account}/${stream}${consumer === null ? "" : `/${consumer}`}`,
         text,
         `${server} is a standalone server. Reattach its original disk, or restore the stream from a backup ` +

@@ -9,7 +9,7 @@ import { quorumOf } from "../state/quorum.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { findLostPositions } from "./lost-positions.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
-import { ask } from "./simple-steps.ts";
+import { askOperatorStep } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /** Consumers that only this server has. Their position is lost with it, even if their stream lives on. */
@@ -34,7 +34,7 @@ export function consumersOn(view: View, stream: StreamHealth, server: string): r
 }
 
 /** Plans for consumers without a leader, or whose position went back, if their stream has a leader. */
-export function planConsumers(view: View): readonly PlanStep[] {
+export function planConsumerSteps(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const stream of view.streams) {
     if (stream.leader === null || stream.moving || stream.seen === null) continue;
@@ -51,7 +51,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
       const leaving = peers.some((name) => view.servers.get(name)?.kind === "gone" && view.servers.get(name)?.member);
       if (alive.length >= quorumOf(peers.length) && known?.stepDownAt != null && !leaving) {
         steps.push(
-          ask(
+          askOperatorStep(
             `consumer:${id}`,
             `consumer ${id} still has no leader after a step-down, although its peers ` +
               `(${alive.join(", ")}) are online`,
@@ -80,7 +80,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
       if (leaving) continue;
       if (peers.some((name) => view.servers.get(name)?.kind === "silent")) continue;
       steps.push(
-        ask(
+        askOperatorStep(
           `consumer:${id}`,
           `the peers of consumer ${id} (${peers.join(", ")}) cannot elect a leader`,
           consumerHint(view, floor),
@@ -95,7 +95,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
     if (health && findLostPositions(view, health).some(({ name }) => name === consumer)) continue;
     const floor = health?.remembered?.consumers.find(({ name }) => name === consumer)?.ackFloor ?? null;
     steps.push(
-      ask(
+      askOperatorStep(
         `consumer:${account}/${stream} > ${consumer}`,
         text,
         "To avoid duplicate deliveries, recreate the consumer with opt_start_seq " +
@@ -143,7 +143,7 @@ function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsum
     const hint =
       `Restart ${nameList(behind)}. If the lag persists, set the consumer's num_replicas to 1, then back to its ` +
       "original value.";
-    return [ask(`behind:${id}`, why, hint, { target })];
+    return [askOperatorStep(`behind:${id}`, why, hint, { target })];
   }
   const verify = verifications.replicasCurrent;
   return [waitStep({ id: `catch-up:${id}`, target, why, verify, until: new Date(until).toISOString() })];
@@ -170,7 +170,7 @@ export function planPendingConsumers(view: View): readonly PlanStep[] {
     return owedConsumers
       .filter(({ name }) => !there.some((one) => one.name === name))
       .map(({ name, ackFloor }) =>
-        ask(
+        askOperatorStep(
           `consumer:${key} > ${name}`,
           `consumer ${key} > ${name} (ack floor: ${ackFloor ?? "unknown"}) is missing from the restored stream`,
           `Recreate the consumer${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. ` +

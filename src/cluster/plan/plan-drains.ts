@@ -4,7 +4,7 @@ import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
-import { ask, consumerRisk, replicaRisk } from "./simple-steps.ts";
+import { askOperatorStep, consumerRisk, replicaRisk } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /**
@@ -18,7 +18,9 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
     const server = [...view.servers.values()].find(({ name, peer }) => name === word || peer === word);
     if (server?.kind !== "alive" || !server.member) {
       const why = `${Flag.drain}: ${word} is not a running member of the cluster`;
-      steps.push(ask(`drain:${word}`, why, "Specify a running server. An offline server cannot be drained."));
+      steps.push(
+        askOperatorStep(`drain:${word}`, why, "Specify a running server. An offline server cannot be drained."),
+      );
       continue;
     }
     const { name, peer } = server;

@@ -11,7 +11,7 @@ import { isGivenUp } from "./find-lost-streams.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
 import { planLostMemory, serversWithoutTheirStreams } from "./plan-lost-memory.ts";
-import { ask } from "./simple-steps.ts";
+import { askOperatorStep } from "./simple-steps.ts";
 import { isEvicting } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -40,7 +40,9 @@ export function planFaults(view: View): readonly PlanStep[] {
         ? "Free up or repair the server's storage, then restart the server. Do not remove it from the cluster."
         : removedHint;
     steps.push(
-      ask(`disabled:${name}`, `${name} is online, but JetStream is disabled`, hint, { target: { server: name, peer } }),
+      askOperatorStep(`disabled:${name}`, `${name} is online, but JetStream is disabled`, hint, {
+        target: { server: name, peer },
+      }),
     );
   }
   for (const server of serversOfKind(view, "alive")) {
@@ -62,7 +64,7 @@ function returned(view: View, { name, peer }: ServerHealth, removedAt: string): 
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
   const why = `${name} was removed at ${removedAt} and is running again under the same name, but is not a member`;
   if (until <= view.request.now) {
-    return ask(`returned:${name}`, why, removedHint, { target: { server: name, peer } });
+    return askOperatorStep(`returned:${name}`, why, removedHint, { target: { server: name, peer } });
   }
   return waitStep({
     id: `returned:${name}`,
@@ -97,7 +99,7 @@ function unplaced(view: View, { key, account, name, movedFrom }: StreamHealth): 
         : `Pass credentials for account ${account} and check the stream's configuration. ` +
           "Delete the stream if it is no longer needed.";
   const text = `${key} did not respond and was not found on any ${away.length > 0 ? "reachable " : ""}server`;
-  return [ask(`unplaced:${key}`, text, hint, { target: { account, stream: name } })];
+  return [askOperatorStep(`unplaced:${key}`, text, hint, { target: { account, stream: name } })];
 }
 
 function hasNoStorageLeft(view: View, server: string): boolean {
@@ -125,7 +127,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   }
   if (stream.divergence.length > 0) {
     return [
-      ask(
+      askOperatorStep(
         `diverged:${key}`,
         `the replicas of ${key} have diverged: ${stream.divergence.join("; ")}`,
         "Compare all replicas and show the repair steps: " +
@@ -171,7 +173,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   const full = behind.flatMap(({ name }) => (hasNoStorageLeft(view, name ?? "") ? [name] : [])).join(", ");
   if (full !== "" && stream.settings?.storage !== "memory") {
     return [
-      ask(
+      askOperatorStep(
         `full:${key}`,
         `the replica of ${key} on ${full} cannot catch up because the server's storage is full`,
         `Increase the free storage on ${full}, then restart the server. ` +
@@ -196,7 +198,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
     ];
   }
   return [
-    ask(
+    askOperatorStep(
       `behind:${key}`,
       `${key} has been lagging on ${nameList(names)} since ${remembered?.behindSince}`,
       "Back up the stream. If a spare server is available, remove the lagging peer from the stream. " +
@@ -241,6 +243,6 @@ function planRunningRemoved(view: View, outside: ReadonlyMap<string, readonly St
     const shown = shortNameList(keys);
     const why = `${server} was removed from the meta group but is still running with replicas of ${shown}`;
     const target = { server, peer: view.servers.get(server)?.peer ?? null };
-    return ask(`removed:${server}`, why, removedHint, { target });
+    return askOperatorStep(`removed:${server}`, why, removedHint, { target });
   });
 }

@@ -4,7 +4,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
-import { ask, salvageStep } from "./simple-steps.ts";
+import { askOperatorStep, salvageStep } from "./simple-steps.ts";
 import { survivorBlocker } from "./survivors.ts";
 import type { View } from "./view.ts";
 
@@ -49,7 +49,7 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
   // With a dead peer in the group, a scale-down may keep the dead one. The plan for removals avoids that.
   if (!view.rules.scaleDownNeedsOfflineFlag || stream.dead.length > 0) {
     return [
-      ask(
+      askOperatorStep(
         `leaderless:${key}`,
         `${key} has had no leader since ${since}, even after a step-down`,
         `Check the network between ${nameList(stream.alive)}, and inspect their logs. ` +

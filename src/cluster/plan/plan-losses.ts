@@ -6,7 +6,7 @@ import { countText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { type PendingRestore, streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
+import { blockersOf, type Coverage, coverageOfLoss, givenUp, placedStream } from "./coverage.ts";
 import { isDamagedMirror } from "./damaged-mirrors.ts";
 import { discardStep } from "./discard-stream.ts";
 import { findLostStreams, isDeletedByRelight, type LostStream, mayRestoreUnattended } from "./find-lost-streams.ts";
@@ -17,8 +17,8 @@ import type { UsableBackup } from "./plan-request.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
 import { canCoordinate } from "./saved-account.ts";
-import { ask, backUpStep } from "./simple-steps.ts";
-import { originKey, originsOf, type View } from "./view.ts";
+import { askOperatorStep, backUpStep } from "./simple-steps.ts";
+import { originKey, originStreamKeys, type View } from "./view.ts";
 
 /** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */
 const stillCharged =
@@ -71,7 +71,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       // A release gives up only what no backup has, never the backup itself.
       if (!coverage.released || pending !== null) {
         const hint = hintWithoutBackup(loss, pending);
-        steps.push(ask(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] }));
+        steps.push(askOperatorStep(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] }));
         continue;
       }
       const discard = discardStep(view, loss, coverage, after);
@@ -92,7 +92,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     }
     const { fresh } = coverage;
     const isMerged = isMergedInPlace(loss, coverage.backup);
-    const health = placed(view, loss, coverage);
+    const health = placedStream(view, loss, coverage);
     // If no server can take the restored stream, its leftovers are not deleted either.
     if (health !== null) after.push(...missingServers.before(health, [], 1, false));
     if (loss.stub && !isMerged) {
@@ -232,7 +232,7 @@ export function originsOfLost(
   view: View,
   { account, key, health }: Pick<LostStream, "account" | "key" | "health">,
 ): readonly string[] {
-  const told = health === null ? [] : originsOf(health);
+  const told = health === null ? [] : originStreamKeys(health);
   if (told.length > 0) return told;
   return (view.memory.get(key)?.origins ?? []).map((name) => originKey(account, name));
 }
@@ -245,7 +245,7 @@ function consumerSteps({ key, account, name }: LostStream, { consumersBehind }: 
     const from = ackFloor === null || ackFloor === 0 ? "" : ` with opt_start_seq ${ackFloor + 1}`;
     const why = `consumer ${id} (ack floor: ${ackFloor ?? "unknown"}) is not in the backup`;
     return [
-      ask(`consumer:${id}`, why, `After the restore, recreate the consumer${from}.`, {
+      askOperatorStep(`consumer:${id}`, why, `After the restore, recreate the consumer${from}.`, {
         target: { account, stream: name, consumer },
       }),
     ];
@@ -271,7 +271,7 @@ function setBack({ key, wentBack }: LostStream, { consumersBehind }: Coverage): 
 function flowStep(view: View, { key, account, name, settings }: StreamHealth, origin: string): PlanStep {
   const target = { account, stream: name };
   if (settings?.mirror == null) {
-    return ask(
+    return askOperatorStep(
       `flow:${key}`,
       `${key} sources from ${origin} and may copy all messages a second time after the restore`,
       view.rules.copiesAnewFromNewOrigins
@@ -284,7 +284,7 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
       { target },
     );
   }
-  return ask(
+  return askOperatorStep(
     `flow:${key}`,
     `${key} mirrors ${origin}, and its reported lag is unreliable after the restore`,
     "Compare the last sequence of the mirror and its origin stream. " +
@@ -317,7 +317,7 @@ function censusStep(view: View): PlanStep | null {
   if (lost.every(({ account, stream }) => mayRestoreUnattended(view, streamKey(account, stream)))) return null;
   const known = view.request.ledger.streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null).length;
   if (lost.length < 2 || lost.length * 2 < known) return null;
-  return ask(
+  return askOperatorStep(
     "census",
     `${lost.length} of ${known} streams are missing or were recreated`,
     "Stop all servers to prevent more data loss, and save a copy of every store directory. " +

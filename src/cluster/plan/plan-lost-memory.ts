@@ -4,7 +4,7 @@ import { streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
-import { ask } from "./simple-steps.ts";
+import { askOperatorStep } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
@@ -59,7 +59,7 @@ export function planLostMemory(
   return [...forgetful].map(([server, streams]) => {
     const keys = streams.map(({ key }) => key);
     const shown = shortNameList(keys);
-    return ask(
+    return askOperatorStep(
       `memory:${server}`,
       `${server} is online but is missing its assigned replicas of ${shown} (its meta state may be corrupt)`,
       `Stop ${server}, move its store directory aside, and restart it under the same name to resync from its ` +

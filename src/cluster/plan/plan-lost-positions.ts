@@ -9,8 +9,8 @@ import type { ObservedStream } from "../state/observed-stream.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { findLostPositions, type LostPosition, lastRepositoryBackup } from "./lost-positions.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
-import { isNamed } from "./plan-request.ts";
-import { ask } from "./simple-steps.ts";
+import { isNamedByOperator } from "./plan-request.ts";
+import { askOperatorStep } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /** Plans for consumers that have lost their positions with a server. `earlierSteps`: the rest of the plan. Pure. */
@@ -24,7 +24,9 @@ export function planLostPositions(view: View, earlierSteps: readonly PlanStep[])
     const questions = losses.flatMap((loss) => {
       const hint = operatorHint(view, stream, loss);
       const target = { account: stream.account, stream: stream.name, consumer: loss.name };
-      return hint === undefined ? [] : [ask(`consumer:${stream.key} > ${loss.name}`, loss.text, hint, { target })];
+      return hint === undefined
+        ? []
+        : [askOperatorStep(`consumer:${stream.key} > ${loss.name}`, loss.text, hint, { target })];
     });
     const restorable = findRestorablePositions(view, stream);
     if (restorable.length === 0) return questions;
@@ -95,7 +97,7 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
   }
   if (kind !== "whole")
     return `Bring all replicas of ${key} online, then rerun the recovery to restore the consumer's position.`;
-  const isRequested = isNamed(request.words, key) || request.words.gone.length > 0;
+  const isRequested = isNamedByOperator(request.words, key) || request.words.gone.length > 0;
   if (isRequested) return undefined;
   return (
     `To restore the consumer's position from the backup, pass ${Flag.ifExists} merge. ` +

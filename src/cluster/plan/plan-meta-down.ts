@@ -4,7 +4,7 @@ import { quorumOf } from "../state/quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
-import { ask, backUpStep, salvageStep } from "./simple-steps.ts";
+import { askOperatorStep, backUpStep, salvageStep } from "./simple-steps.ts";
 import { isSaved, survivors } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -125,7 +125,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
   }
   return [
     ...first,
-    ask(
+    askOperatorStep(
       "meta",
       `${lostText}, and nats-server ${rules.versions.join(", ")} cannot regain quorum without the original ` +
         "server names",

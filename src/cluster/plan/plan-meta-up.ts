@@ -7,7 +7,7 @@ import { isGivenUp } from "./find-lost-streams.ts";
 import { verifications, waitStep } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";
-import { planConsumers, planPendingConsumers } from "./plan-consumers.ts";
+import { planConsumerSteps, planPendingConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
 import { planFaults } from "./plan-faults.ts";
 import { planLosses } from "./plan-losses.ts";
@@ -17,7 +17,7 @@ import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
 import { planStalePeers } from "./plan-stale-peers.ts";
 import { canCoordinate } from "./saved-account.ts";
-import { ask, backUpStep, holdStep } from "./simple-steps.ts";
+import { askOperatorStep, backUpStep, holdStep } from "./simple-steps.ts";
 import { isEvicting, isMovingNothing } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -60,7 +60,7 @@ export function planWithMetaLeader(view: View): readonly PlanStep[] {
     ...added,
     ...rest,
     ...positions,
-    ...planConsumers(view),
+    ...planConsumerSteps(view),
     ...planPendingConsumers(view),
     ...drains,
   ];
@@ -159,7 +159,9 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
     }
     const why = `${key} has only ${group.length} of ${wanted} replicas, although a spare server is available`;
     const hint = `Set the stream's replica count to ${group.length}, then back to ${wanted}.`;
-    steps.push(ask(`short:${key}`, why, hint, { target: { account: stream.account, stream: stream.name } }));
+    steps.push(
+      askOperatorStep(`short:${key}`, why, hint, { target: { account: stream.account, stream: stream.name } }),
+    );
   }
   return steps;
 }

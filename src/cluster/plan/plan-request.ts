@@ -86,7 +86,7 @@ export interface OperatorWords {
 }
 
 /** Whether the operator wants this stream back, even if a person has deleted it or written to it since. */
-export const isNamed = ({ restore, ifExists }: OperatorWords, key: string): boolean =>
+export const isNamedByOperator = ({ restore, ifExists }: OperatorWords, key: string): boolean =>
   ifExists === "merge" || restore.includes(key);
 
 /** Spans in ms. */

@@ -3,7 +3,7 @@ import { durationWords } from "../../time/duration.ts";
 import { isMeant } from "../state/peer-id.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { verifications, waitStep } from "./make-step.ts";
-import { ask } from "./simple-steps.ts";
+import { askOperatorStep } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
@@ -50,12 +50,17 @@ export function planSilent(view: View): readonly PlanStep[] {
       const hint =
         "Drain or stop the server first. Removing a running server loses any data that is stored only on that server.";
       steps.push(
-        ask(`answers:${server.name}`, `${server.name} was specified with ${Flag.gone} but is still online`, hint, {
-          target: {
-            server: server.name,
-            peer: server.peer,
+        askOperatorStep(
+          `answers:${server.name}`,
+          `${server.name} was specified with ${Flag.gone} but is still online`,
+          hint,
+          {
+            target: {
+              server: server.name,
+              peer: server.peer,
+            },
           },
-        }),
+        ),
       );
     }
   }

@@ -1,7 +1,7 @@
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
-import { ask } from "./simple-steps.ts";
+import { askOperatorStep } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /**
@@ -28,7 +28,11 @@ export function planStalePeers(
           "Save the stream's readable messages. Wait until the cluster marks the peer as offline. Then scale the " +
           "stream down to 1 replica, and up to its original replica count.";
         steps.push(
-          ask(`stale:${key}>${name}`, `${key} is waiting for peer ${name}, which was removed from the cluster`, hint),
+          askOperatorStep(
+            `stale:${key}>${name}`,
+            `${key} is waiting for peer ${name}, which was removed from the cluster`,
+            hint,
+          ),
         );
         continue;
       }

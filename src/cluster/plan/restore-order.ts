@@ -1,4 +1,4 @@
-import { blockersOf, coverageOfLoss, placed } from "./coverage.ts";
+import { blockersOf, coverageOfLoss, placedStream } from "./coverage.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
@@ -37,6 +37,6 @@ export class RestoreOrder {
 export function restoresUnattended(view: View, missingServers: MissingServers, loss: LostStream): boolean {
   const coverage = coverageOfLoss(view, loss);
   if (coverage.backup === null || blockersOf(view, loss, coverage).length > 0) return false;
-  const health = placed(view, loss, coverage);
+  const health = placedStream(view, loss, coverage);
   return health === null || !missingServers.lacks(health, [], 1);
 }

@@ -31,7 +31,7 @@ export function holdStep(
 }
 
 /** A person has to decide or repair something, because Relight has no safe way to do it. */
-export function ask(
+export function askOperatorStep(
   id: string,
   why: string,
   hint: string,

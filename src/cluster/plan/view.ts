@@ -61,7 +61,7 @@ export function viewOf(request: PlanRequest): View {
     regressions: regressions(ledger, clusterState, request.words.restore),
     hold: holdReasons(clusterState, meta, servers),
     memory: new Map(remembered),
-    copies: group(led.flatMap((stream) => originsOf(stream).map((origin) => [origin, stream] as const))),
+    copies: group(led.flatMap((stream) => originStreamKeys(stream).map((origin) => [origin, stream] as const))),
     backups: group(proven.map((one) => [one.stream, one] as const)),
     owners: new Map([...group(owned)].map(([name, accounts]) => [name, new Set(accounts)])),
     inventoryComplete: clusterState.later.accounts.every(({ inventory }) => isKnown(inventory)),
@@ -69,7 +69,7 @@ export function viewOf(request: PlanRequest): View {
 }
 
 /** Keys of the streams of this cluster that a stream mirrors or sources. */
-export function originsOf({ account, settings, remembered }: StreamHealth): readonly string[] {
+export function originStreamKeys({ account, settings, remembered }: StreamHealth): readonly string[] {
   const names = settings === null ? (remembered?.origins ?? []) : localOrigins(settings);
   return names.map((name) => originKey(account, name));
 }

@@ -13,7 +13,7 @@ export interface Mark {
 /** What is left of the messages up to a mark. */
 export type Continuity = Pick<StreamCheck, "keptSeq" | "reused">;
 
-export function markOf({ counters, loss }: LedgerStream): Mark | null {
+export function continuityMark({ counters, loss }: LedgerStream): Mark | null {
   if (loss?.deliveredBy !== undefined) return { seq: loss.lastSeq, time: loss.deliveredBy };
   return counters && { seq: counters.lastSeq, time: counters.lastTime ?? null };
 }
@@ -61,7 +61,7 @@ export function markToCheck(
   seen: ObservedStream,
   probe: Pick<Probe, "servers">,
 ): Mark | null {
-  const [mark, state] = [markOf(known), knownOr(seen.state, null)];
+  const [mark, state] = [continuityMark(known), knownOr(seen.state, null)];
   if (!mark?.seq || state === null || known.storage === "memory" || byCounters(mark, state) !== null) return null;
   const isInDoubt = known.loss || state.lastSeq < mark.seq || restartedServers(ledger, known, probe).length > 0;
   return isInDoubt ? mark : null;
@@ -69,4 +69,4 @@ export function markToCheck(
 
 /** Whether the probe could not compare the messages with this baseline. The baseline must then stay for the next one. */
 export const isUnchecked = (known: LedgerStream | undefined, { check }: ObservedStream): boolean =>
-  known?.counters != null && check !== undefined && !(isKnown(check) && check.seq === markOf(known)?.seq);
+  known?.counters != null && check !== undefined && !(isKnown(check) && check.seq === continuityMark(known)?.seq);

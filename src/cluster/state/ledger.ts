@@ -224,7 +224,11 @@ export function findStream(ledger: Ledger, account: string, name: string): Ledge
 }
 
 /** The ledger with one stream changed. */
-export function withStream(ledger: Ledger, key: string, change: (stream: LedgerStream) => LedgerStream): Ledger {
+export function updateLedgerStream(
+  ledger: Ledger,
+  key: string,
+  change: (stream: LedgerStream) => LedgerStream,
+): Ledger {
   return {
     ...ledger,
     streams: ledger.streams.map((stream) => (streamKey(stream.account, stream.name) === key ? change(stream) : stream)),
@@ -275,7 +279,7 @@ export function withEntry(
  * deleted or emptied on purpose, or whose loss the operator accepts.
  */
 export function acceptStream(ledger: Ledger, key: string, at?: string): Ledger {
-  const changed = withStream(ledger, key, withoutBaseline);
+  const changed = updateLedgerStream(ledger, key, withoutBaseline);
   return at === undefined ? changed : { ...changed, accepted: { ...ledger.accepted, [key]: at } };
 }
 

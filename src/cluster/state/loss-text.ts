@@ -6,7 +6,7 @@ import { type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
  * "APP/ORDERS lost sequences 301 to 400, and possibly other messages published from 2026-12-18 03:10:00 to 03:10:20
  * UTC; consumer work was ahead of the stream and may skip new messages". Pure.
  */
-export function lossText(known: LedgerStream, loss: StreamLoss): string {
+export function ledgerLossText(known: LedgerStream, loss: StreamLoss): string {
   const { account, name, counters, countersAt, seenAt } = known;
   const lost = `${streamKey(account, name)} ${loss.isCertain ? "lost" : "appears to have lost"}`;
   // What the stream no longer had before the loss is not lost.

@@ -1,6 +1,6 @@
 import type { ConsumerProgress } from "../../backup/loss/consumer-state-loss.ts";
 import type { Placement } from "../../jetstream/api-types.ts";
-import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
 import type { UnfinishedRestore } from "../../jetstream/unfinished-restore.ts";
 import { isKnown, type Known, knownOr } from "./known.ts";
 import type { ObservedPeer } from "./observed-server.ts";
@@ -148,7 +148,7 @@ export interface ObservedConsumer {
 
 /** Living replicas of a stream or consumer that are behind its leader. */
 export const laggards = ({ peers }: Pick<ObservedConsumer, "peers">): readonly ObservedPeer[] =>
-  knownOr(peers, []).filter(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));
+  knownOr(peers, []).filter(({ standing }) => isKnown(standing) && !standing.offline && !isReplicaCaughtUp(standing));
 
 /** The streams of this cluster that a stream mirrors or sources: "ORDERS" in its own account, else "ACCOUNT/ORDERS". */
 export function localOrigins({ mirror, sources }: StreamSettings): readonly string[] {
@@ -158,5 +158,5 @@ export function localOrigins({ mirror, sources }: StreamSettings): readonly stri
 }
 
 /** Whether the leader reports that a peer keeps up, or that it does not. Both are false if nothing is reported. */
-export const isCurrent = ({ standing }: ObservedPeer): boolean => isKnown(standing) && keepsUp(standing);
-export const isBehind = ({ standing }: ObservedPeer): boolean => isKnown(standing) && !keepsUp(standing);
+export const isCurrent = ({ standing }: ObservedPeer): boolean => isKnown(standing) && isReplicaCaughtUp(standing);
+export const isBehind = ({ standing }: ObservedPeer): boolean => isKnown(standing) && !isReplicaCaughtUp(standing);

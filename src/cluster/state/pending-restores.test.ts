@@ -12,7 +12,7 @@ import {
   unanswered,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
-import { missingStreams } from "../plan/missing-streams.ts";
+import { findMissingStreams } from "../plan/missing-streams.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
 import { viewOf } from "../plan/view.ts";
 import type { ObservedStream } from "./cluster-state.ts";
@@ -41,7 +41,7 @@ const after = (lastSeq: number, changes: Partial<Situation> = {}): Situation => 
   ...changes,
 });
 const codes = (situation: Situation): readonly string[] =>
-  missingStreams(viewOf(sketchRequest(situation))).map(({ key }) => key);
+  findMissingStreams(viewOf(sketchRequest(situation))).map(({ key }) => key);
 
 describe("a restore that is pending", () => {
   it("CP-110: is noted before the last replica is given up, with the contents of the backup", () => {

@@ -2,7 +2,14 @@ import { resolve } from "node:path";
 import { countText, timeText } from "../../text/text.ts";
 import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
-import { type Ledger, type LedgerStream, type PendingRestore, streamKey, withEntry, withStream } from "./ledger.ts";
+import {
+  type Ledger,
+  type LedgerStream,
+  type PendingRestore,
+  streamKey,
+  updateLedgerStream,
+  withEntry,
+} from "./ledger.ts";
 
 /** A stream that loses its last replica by a step: plain JSON data, part of the plan. */
 export interface GivenUpStream {
@@ -56,7 +63,7 @@ export function notePendingRestores(
   for (const { account, stream, backup } of givenUp) {
     if (backup === null) continue;
     const pending: PendingRestore = { since, because, ...backup };
-    noted = withStream(
+    noted = updateLedgerStream(
       withEntry(noted, { account, name: stream, created: backup.created }, since),
       streamKey(account, stream),
       (one: LedgerStream) => ({ ...one, owed: one.owed ?? pending }),
@@ -79,7 +86,7 @@ export function withMeanwhile(
   { account, stream }: NamedStream,
   aside: NonNullable<PendingRestore["meanwhile"]>[number],
 ): Ledger {
-  return withStream(ledger, `${account}/${stream}`, (one) => {
+  return updateLedgerStream(ledger, `${account}/${stream}`, (one) => {
     if (one.owed == null) return one;
     // A run that was killed before the deletion has saved the same messages.
     const others = (one.owed.meanwhile ?? []).filter(({ firstTime }) => !firstTime || firstTime !== aside.firstTime);
@@ -89,7 +96,9 @@ export function withMeanwhile(
 
 /** Notes that messages that arrived while a restore was pending are in a repository. */
 export const withSnapshot = (ledger: Ledger, { account, stream }: NamedStream, snapshot: string): Ledger =>
-  withStream(ledger, `${account}/${stream}`, (one) => (one.owed ? { ...one, owed: { ...one.owed, snapshot } } : one));
+  updateLedgerStream(ledger, `${account}/${stream}`, (one) =>
+    one.owed ? { ...one, owed: { ...one.owed, snapshot } } : one,
+  );
 
 /** Names of streams whose restore is pending, was begun, or was asked for by name. */
 export function unsettledStreams(ledger: Ledger | undefined, named: readonly string[]): ReadonlySet<string> {

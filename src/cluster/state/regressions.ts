@@ -6,7 +6,7 @@ import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./clus
 import { positionLossText, trackPosition } from "./consumer-positions.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type ConsumerCheckpoint, type Ledger, type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
-import { lossText } from "./loss-text.ts";
+import { ledgerLossText } from "./loss-text.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
 import { asState, isSameStream, wasRestored } from "./stream-identity.ts";
 import { type Comparison, canLose, isBeingRestored, isRestoredOnRequest, streamLosses } from "./stream-losses.ts";
@@ -112,7 +112,7 @@ const isAboutLoss = (known: LedgerStream, seen: ObservedStream): boolean =>
 function ofLoss(known: LedgerStream, { state }: ObservedStream, loss: StreamLoss): Regression {
   const kind = knownOr(state, null)?.lastSeq === 0 ? "emptied" : "went-back";
   const { account, name: stream } = known;
-  return { kind, account, stream, consumer: null, text: lossText(known, loss), certain: loss.isCertain, loss };
+  return { kind, account, stream, consumer: null, text: ledgerLossText(known, loss), certain: loss.isCertain, loss };
 }
 
 /** Whether the stream has at least as many messages as before, by its counters. */

@@ -7,7 +7,7 @@ import {
   type Probe,
   type StreamCounters,
 } from "./cluster-state.ts";
-import { type Continuity, continuityOf, markOf, restartedServers } from "./continuity.ts";
+import { type Continuity, continuityMark, continuityOf, restartedServers } from "./continuity.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
 import { asState, isSameStream, wasRestored } from "./stream-identity.ts";
@@ -65,7 +65,7 @@ export const isBeingRestored = ({ owed, deletedAt, restoringAt }: LedgerStream):
 
 function lossAfter(comparison: Comparison): StreamLoss | undefined {
   const { ledger, known, seen, probe } = comparison;
-  const [state, mark, { loss }] = [knownOr(seen.state, null), markOf(known), known];
+  const [state, mark, { loss }] = [knownOr(seen.state, null), continuityMark(known), known];
   if (state === null || mark === null || !isSameStream(known, seen)) return loss;
   if (isRestoredOnRequest(comparison)) return undefined;
   const continuity = continuityOf(mark, seen);

@@ -31,7 +31,7 @@ import type { ObservedStream } from "../state/observed-stream.ts";
 import type { Regression } from "../state/regressions.ts";
 import { compareMirrors } from "../verify/compare-mirrors.ts";
 import {
-  chosenStreams,
+  selectStreamsToVerify,
   type VerifiedCluster,
   type VerifyClusterOptions,
   verifyCluster,
@@ -189,7 +189,7 @@ export async function compareReplicas(request: CompareRequest): Promise<Compared
     ...observers,
     enough: (first) => {
       // Throws for an unknown name, before the wait.
-      const chosen = chosenStreams(first, options.streams);
+      const chosen = selectStreamsToVerify(first, options.streams);
       // Only counters that are compared have to settle.
       return options.deep || chosen.every(({ peers }) => isKnown(peers) && peers.length === 1);
     },

@@ -1,4 +1,4 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
 import {
   differenceText,
   isLikeLeader,
@@ -97,5 +97,5 @@ function answers(probe: Probe, server: string): boolean {
 /** Whether a follower has everything that its leader has, except messages in flight. True if that is not known. */
 function isAbreast({ peers }: ObservedStream, server: string): boolean {
   const health = knownOr(peers, []).find(({ name }) => name === server)?.standing;
-  return health === undefined || !isKnown(health) || keepsUp(health);
+  return health === undefined || !isKnown(health) || isReplicaCaughtUp(health);
 }

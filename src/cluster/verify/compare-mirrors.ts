@@ -1,6 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { differingSequence } from "../../jetstream/copies/compare-mirror.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import {
@@ -48,7 +48,7 @@ async function compare(api: JetStreamApi, pair: MirrorPair, mirrors: number): Pr
   // In this order, a mirror that follows its origin is never ahead.
   const mirror = await api.streamInfo(pair.mirror.name);
   const origin = await api.streamInfo(pair.origin.name);
-  if (!isLed(origin)) return undefined;
+  if (!isLeaderResponse(origin)) return undefined;
   const lasts = { mirror: mirror.state.last_seq, origin: origin.state.last_seq };
   if (lasts.mirror > lasts.origin) return aheadText(pair.origin.name, lasts);
   const affordable = Math.min(

@@ -2,7 +2,7 @@ import { createHash, hash } from "node:crypto";
 import { createInbox, type Msg, type NatsConnection } from "@nats-io/nats-core";
 import { type Delivery, parseDelivery, type RawMessage, rawMessage } from "../../jetstream/capture/raw-message.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
-import { Silence } from "../../jetstream/silence.ts";
+import { IdleTimer } from "../../jetstream/silence.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 import type { Context } from "../../system/context.ts";
 import type { AimedConsumer } from "./aim-consumer.ts";
@@ -95,7 +95,7 @@ export class Listening implements Disposable {
   /** Ends the request. Only the first call counts. */
   readonly end: (how: Fetched["end"]) => void;
   readonly #subscription: { unsubscribe(): void };
-  readonly #silence: Silence;
+  readonly #silence: IdleTimer;
   readonly #refusals: { stop(): void };
 
   constructor(
@@ -118,7 +118,7 @@ export class Listening implements Disposable {
         else receive(message);
       },
     });
-    this.#silence = new Silence(
+    this.#silence = new IdleTimer(
       silenceMs,
       (tooLong) => {
         if (signal?.aborted || connection.isClosed()) resolve("gone");

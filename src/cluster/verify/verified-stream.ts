@@ -56,7 +56,7 @@ export interface VerifiedReplica {
 export type SequenceRun = readonly [first: number, last: number];
 
 /** How many sequences the ranges contain. */
-export function sequencesIn(runs: readonly SequenceRun[]): number {
+export function countRunSequences(runs: readonly SequenceRun[]): number {
   return runs.reduce((sum, [first, last]) => sum + last - first + 1, 0);
 }
 
@@ -100,7 +100,7 @@ export function describeVerified({ verdict, replicas, content }: Omit<VerifiedSt
 }
 
 function messages(runs: readonly SequenceRun[]): string {
-  const count = sequencesIn(runs);
+  const count = countRunSequences(runs);
   return `${groupDigits(count)} message${count === 1 ? "" : "s"}`;
 }
 

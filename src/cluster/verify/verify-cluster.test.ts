@@ -18,9 +18,9 @@ import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { awaitReplicas } from "../../restore/send/publish/publish-restore.ts";
+import { awaitPublishedReplicas } from "../../restore/send/publish/publish-restore.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
-import { sequencesIn, type VerifiedStream } from "./verified-stream.ts";
+import { countRunSequences, type VerifiedStream } from "./verified-stream.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, verifyCluster } from "./verify-cluster.ts";
 
 /** More than one block of 8 MB, because a server may notice damage in the last one when it starts. */
@@ -247,7 +247,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       if (direct) await flipByte(node, "APP", "QUEUE");
       await node.launch();
       await cluster.ready();
-      await awaitReplicas({}, session.api, "ORDERS");
+      await awaitPublishedReplicas({}, session.api, "ORDERS");
 
       const shallow = await verify({ streams: ["ORDERS"], deep: false });
       assert.equal(shallow.verdict, "proven", JSON.stringify(shallow));
@@ -263,7 +263,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
           // From the flipped byte in the first block on: only that message, or some after it.
           const [first = 0, last = 0] = [unreadable.at(0)?.[0], unreadable.at(-1)?.[1]];
           assert.ok(first > messages / 4 && last < messages * 0.95, JSON.stringify(unreadable));
-          assert.equal(read, messages - 2 - sequencesIn(unreadable));
+          assert.equal(read, messages - 2 - countRunSequences(unreadable));
         }
       }
       assert.match(reason, new RegExp(`^${node.name}: [\\d,]+ messages? unreadable \\(intact on n\\d, n\\d\\)$`));
@@ -284,7 +284,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
           assert.equal(verdict, "damaged");
           const [first = 0, last = 0] = [lost.at(0)?.[0], lost.at(-1)?.[1]];
           assert.ok(first > messages / 10 && last < messages * 0.95, JSON.stringify(lost));
-          assert.equal(read, messages + 1 - sequencesIn(lost));
+          assert.equal(read, messages + 1 - countRunSequences(lost));
         }
       }
     });
@@ -303,7 +303,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       await damaged.launch();
       await cluster.ready();
       await eventually(async () => {
-        await awaitReplicas({}, session.api, "ORDERS");
+        await awaitPublishedReplicas({}, session.api, "ORDERS");
         const result = await verify({ streams: ["ORDERS"] });
         assert.equal(result.verdict, "proven", JSON.stringify(result));
       });

@@ -53,7 +53,7 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
   const { clusterState, deep, onEvent } = options;
   const pace = new Pace(options.bytesPerSecond ?? 0);
   const streams: VerifiedStream[] = [];
-  for (const stream of chosenStreams(clusterState.later, options.streams)) {
+  for (const stream of selectStreamsToVerify(clusterState.later, options.streams)) {
     const counted = compareCounters(clusterState, stream);
     const result = deep
       ? await withDirectories(await readContent(stream, counted, pace, options), clusterState.later, options.system)
@@ -69,7 +69,7 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
 }
 
 /** The streams with these names, or all. Throws STREAM_NOT_FOUND for an unknown name. */
-export function chosenStreams(probe: Probe, typed: readonly string[]): readonly ObservedStream[] {
+export function selectStreamsToVerify(probe: Probe, typed: readonly string[]): readonly ObservedStream[] {
   const all = allStreams(probe);
   if (typed.length === 0) return all;
   const known = all.map(({ account, name }) => ({ account, stream: name }));

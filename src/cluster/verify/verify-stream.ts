@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
 import type { Context } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type Patience, pause, until } from "../../system/until.ts";
@@ -120,7 +120,7 @@ async function settle(options: VerifyStreamOptions, stream: string): Promise<Str
 /** The followers that lack more than the messages in flight, without those that the cluster calls offline. Pure. */
 export const behindIn = ({ cluster }: StreamInfo): readonly string[] =>
   (cluster?.replicas ?? []).flatMap(({ name, current, offline = false, active, lag = 0 }) =>
-    offline || keepsUp({ current, offline, activeMs: active / 1e6, lag }) ? [] : name,
+    offline || isReplicaCaughtUp({ current, offline, activeMs: active / 1e6, lag }) ? [] : name,
   );
 
 const allKeepUp = (info: StreamInfo): boolean => behindIn(info).length === 0;

@@ -84,7 +84,7 @@ export interface WatchSummary {
  * because they come and go in every healthy cluster. Also ignores elapsed time. Empty if nothing is proposed. Pure.
  */
 export function proposalSignature({ plan, unasked }: Proposal): string {
-  const steps = plan.steps.filter(isLasting).map(({ id, state, until, blockers }) => {
+  const steps = plan.steps.filter(isReportableStep).map(({ id, state, until, blockers }) => {
     return [id, state, until === null ? "" : "timed", ...blockers.map(({ code }) => code)].join(" ");
   });
   if (steps.length === 0) return "";
@@ -94,6 +94,6 @@ export function proposalSignature({ plan, unasked }: Proposal): string {
 }
 
 /** Whether a step is worth reporting: all except waits that end by themselves. */
-export function isLasting({ kind, id, blockers }: PlanStep): boolean {
+export function isReportableStep({ kind, id, blockers }: PlanStep): boolean {
   return kind !== "wait" || blockers.length > 0 || /^wait:(?:server|starting|returned):/.test(id);
 }

@@ -1,6 +1,6 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { withPosition } from "../../restore/send/compare/compare-consumers.ts";
+import { toComparedConsumer } from "../../restore/send/compare/compare-consumers.ts";
 import { compareStream } from "../../restore/send/compare/compare-stream.ts";
 import { judgeDeviations } from "../../restore/send/compare/deviation.ts";
 import type { StreamContent } from "../read-stream.ts";
@@ -20,9 +20,9 @@ export function compareRecovered(before: StreamContent, after: StreamContent, me
     {
       outline: { ...before.outline, sequences: before.outline.sequences.union(added) },
       config: { values: before.info.config, only: ["num_replicas", "retention", "storage"] },
-      consumers: before.consumers.map(withPosition),
+      consumers: before.consumers.map(toComparedConsumer),
     },
-    { ...after, consumers: after.consumers.map(withPosition) },
+    { ...after, consumers: after.consumers.map(toComparedConsumer) },
   );
   // A cluster's snapshot has no list of unacknowledged messages.
   const judged = judgeDeviations(deviations, meanwhile.restored ? { "consumer-at-floor": "note" } : {});

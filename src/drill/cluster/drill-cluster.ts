@@ -13,7 +13,7 @@ import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type Patience, pause, retry, until } from "../../system/until.ts";
-import { readStream, unreadable } from "../read-stream.ts";
+import { readStreamContent, unreadable } from "../read-stream.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
 import { compareRecovered } from "./compare-recovered.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
@@ -137,7 +137,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const comparisons: StreamComparison[] = [];
   for (const before of prepared.before) {
     const restored = lost.some(({ stream, left: others }) => stream === before.name && others === 0);
-    const comparison = await readStream(options, sessions.session, before.name).then(
+    const comparison = await readStreamContent(options, sessions.session, before.name).then(
       (after) => compareRecovered(before, after, { added: added.get(before.name) ?? [], restored }),
       (error: unknown) => unreadable(before.name, error),
     );

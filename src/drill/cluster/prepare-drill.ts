@@ -10,7 +10,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Context, EventContext } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
-import { readStream, type StreamContent } from "../read-stream.ts";
+import { readStreamContent, type StreamContent } from "../read-stream.ts";
 import type { LocalCluster } from "../servers/local-cluster.ts";
 import type { DrillEvent } from "./drill-report.ts";
 import { type DrillStream, homesOf, loadStream } from "./drill-streams.ts";
@@ -46,7 +46,7 @@ export async function prepareDrill(
   const before: StreamContent[] = [];
   const homes = new Map<string, readonly string[]>();
   for (const { name, replicas } of streams) {
-    const content = await readStream(context, session, name);
+    const content = await readStreamContent(context, session, name);
     before.push(content);
     homes.set(name, homesOf(content.info));
     context.onEvent?.({

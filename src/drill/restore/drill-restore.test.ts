@@ -11,7 +11,7 @@ import { lastDrills } from "../../maintenance/overview/last-drills.ts";
 import type { DrilledStream, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { drillRestore } from "./drill-restore.ts";
-import { checkRoom, findRoom } from "./drill-room.ts";
+import { checkDrillSpace, findDrillSpace } from "./drill-room.ts";
 import { MessageAges } from "./message-ages.ts";
 
 const { signal } = new AbortController();
@@ -118,10 +118,10 @@ describe("a restore drill", () => {
 
   it("does not begin where the disk, the budget or the memory is too small", async () => {
     const plan = { batches: [], bytes: 1_000, memoryBytes: 100 };
-    const room = await findRoom(".", undefined);
-    checkRoom(plan, room);
-    assert.throws(() => checkRoom({ ...plan, bytes: Number.MAX_SAFE_INTEGER }, room), { code: "FILE_SYSTEM" });
-    assert.throws(() => checkRoom(plan, { ...room, budget: 999 }), /the limit is 999 B/);
-    assert.throws(() => checkRoom(plan, { ...room, memory: 150 }), /200 B of memory/);
+    const room = await findDrillSpace(".", undefined);
+    checkDrillSpace(plan, room);
+    assert.throws(() => checkDrillSpace({ ...plan, bytes: Number.MAX_SAFE_INTEGER }, room), { code: "FILE_SYSTEM" });
+    assert.throws(() => checkDrillSpace(plan, { ...room, budget: 999 }), /the limit is 999 B/);
+    assert.throws(() => checkDrillSpace(plan, { ...room, memory: 150 }), /200 B of memory/);
   });
 });

@@ -24,7 +24,7 @@ import { stopwatch } from "../../system/stopwatch.ts";
 import { type FoundServer, findBundledServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
-import { type DrillRoom, findRoom } from "./drill-room.ts";
+import { type DrillRoom, findDrillSpace } from "./drill-room.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
 import { type DrillPlan, newestServer } from "./plan-drill.ts";
 import { planRounds } from "./plan-rounds.ts";
@@ -124,7 +124,7 @@ export async function prepareRestoreDrill(
 ): Promise<PreparedDrill> {
   const { onEvent } = options;
   const directory = tmpdir();
-  const room = await findRoom(directory, options.maxBytes);
+  const room = await findDrillSpace(directory, options.maxBytes);
   const found = await findDrillServer(newestServer(streams), options.serverVersion, (text) =>
     onEvent?.({ kind: "preparing", text }),
   );

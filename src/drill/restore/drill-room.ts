@@ -17,7 +17,7 @@ export interface DrillRoom {
 }
 
 /** The default budget is $RELIGHT_DRILL_SPACE. Throws FILE_SYSTEM, and USAGE if that is no size. */
-export async function findRoom(directory: string, budget: number | undefined): Promise<DrillRoom> {
+export async function findDrillSpace(directory: string, budget: number | undefined): Promise<DrillRoom> {
   const { bavail, bsize } = await statfs(directory).catch(
     fileSystemFailure(`cannot check the free disk space in ${directory}`),
   );
@@ -45,7 +45,7 @@ export const fitsInto = ({ bytes, memoryBytes }: DrillPlan, room: DrillRoom): bo
   bytes <= Math.min(room.budget, room.free) && memoryBytes <= usableMemory(room);
 
 /** Throws FILE_SYSTEM if the drill does not fit. `advice` is added to the hint. Pure. */
-export function checkRoom({ batches, bytes, memoryBytes }: DrillPlan, room: DrillRoom, advice = ""): void {
+export function checkDrillSpace({ batches, bytes, memoryBytes }: DrillPlan, room: DrillRoom, advice = ""): void {
   const { directory, free, budget, memory } = room;
   const streams = batches.flat().map(({ record }) => keyOf(record));
   const refuse = (needs: string, hint: string): never => {

@@ -3,7 +3,7 @@ import type { Outline } from "../../formats/compare-outlines.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { DrilledPart } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { leftOutText } from "../../restore/plan/prepare-restore.ts";
+import { omittedMessagesText } from "../../restore/plan/prepare-restore.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
@@ -147,7 +147,7 @@ export class DrilledBackup {
   #notesOf({ plan, done }: StreamRestoreResult & { readonly status: "restored" }): readonly string[] {
     const told = this.#route ? [...plan.warnings, ...done.outcome.notes] : done.doubts;
     const left = this.#rest?.read.messages ?? 0;
-    const ofCut = leftOutText(left, left + plan.expected.messages);
+    const ofCut = omittedMessagesText(left, left + plan.expected.messages);
     const changes = plan.changes.flatMap((change) => (change === ofCut ? [] : `changed for the drill: ${change}`));
     if (this.planned.firstSequence === undefined) return [...changes, ...told];
     // The drill describes its cut itself. Objects that the cut has divided are whole in the backup.

@@ -6,7 +6,7 @@ import type { Outline } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
-import { comparedUpTo, judgeRestored } from "./judge-restored.ts";
+import { comparedUpTo, evaluateRestored } from "./judge-restored.ts";
 import type { PlannedStream } from "./planned-stream.ts";
 
 function outlineOf(sequences: readonly number[], changed?: number): Outline {
@@ -46,7 +46,7 @@ function judge(backup: Backup, found: Found = {}) {
   const { sequences = [5, 6, 7, 8], changed, last = 9, consumers = [], silentConsumers = [] } = found;
   const info = sketchStream({ first_seq: 1, last_seq: last });
   const outline = outlineOf(sequences, changed);
-  return judgeRestored(restoredOf(backup), { name: "S", info, outline, consumers, silentConsumers });
+  return evaluateRestored(restoredOf(backup), { name: "S", info, outline, consumers, silentConsumers });
 }
 
 /** A number: it passes with so many notes. */

@@ -2,7 +2,7 @@ import { rolledBackNotes } from "../../archive/captured-state.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { withPosition } from "../../restore/send/compare/compare-consumers.ts";
+import { toComparedConsumer } from "../../restore/send/compare/compare-consumers.ts";
 import { compareStream } from "../../restore/send/compare/compare-stream.ts";
 import { judgeDeviations } from "../../restore/send/compare/deviation.ts";
 import { countText, shortNameList } from "../../text/text.ts";
@@ -19,7 +19,7 @@ export function comparedUpTo({ planned, outline }: RestoredStream): number | und
 }
 
 /** Says how a restored stream differs from its backup. `found`: what was read up to {@link comparedUpTo}. Pure. */
-export function judgeRestored(restored: RestoredStream, found: StreamContent): StreamComparison {
+export function evaluateRestored(restored: RestoredStream, found: StreamContent): StreamComparison {
   const { planned, route } = restored;
   const { record, firstSequence = 1 } = planned;
   const notes = [...restored.notes];
@@ -41,9 +41,9 @@ export function judgeRestored(restored: RestoredStream, found: StreamContent): S
     {
       outline: explanation ? undefined : restored.outline,
       // Consumers that are created again count from 1. The restore has compared their positions.
-      consumers: lasting.map((one) => (route || behind.includes(one) ? { name: one.name } : withPosition(one))),
+      consumers: lasting.map((one) => (route || behind.includes(one) ? { name: one.name } : toComparedConsumer(one))),
     },
-    { ...found, consumers: found.consumers.filter(outlivesRestart).map(withPosition) },
+    { ...found, consumers: found.consumers.filter(outlivesRestart).map(toComparedConsumer) },
   );
   // A cluster's snapshot has no list of unacknowledged messages.
   const judged = judgeDeviations(deviations, { "consumer-at-floor": "note", "consumer-added": route && "ignore" });

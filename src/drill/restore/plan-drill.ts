@@ -19,7 +19,7 @@ const batchBytes = 256 * 1024 * 1024;
 const batchStreams = 200;
 
 /** `version`: of the drill's server. Pure. */
-export function planOf(streams: readonly PlannedStream[], version: ServerVersion): DrillPlan {
+export function buildDrillPlan(streams: readonly PlannedStream[], version: ServerVersion): DrillPlan {
   const batches = planBatches(streams);
   const inMemory = batches.map((batch) => bytesOf(batch.filter(isInMemory)));
   return { batches, bytes: spaceNeeded(streams, version), memoryBytes: Math.max(0, ...inMemory) };

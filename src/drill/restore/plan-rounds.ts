@@ -1,7 +1,7 @@
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { checkRoom, type DrillRoom, fitsInto } from "./drill-room.ts";
-import { type DrillPlan, planOf } from "./plan-drill.ts";
+import { checkDrillSpace, type DrillRoom, fitsInto } from "./drill-room.ts";
+import { buildDrillPlan, type DrillPlan } from "./plan-drill.ts";
 import { isInMemory, type PlannedStream } from "./planned-stream.ts";
 import { restoredSize } from "./stream-size.ts";
 
@@ -19,13 +19,13 @@ export function planRounds(
   version: ServerVersion,
   room: DrillRoom,
 ): readonly DrillPlan[] {
-  const whole = planOf(streams, version);
+  const whole = buildDrillPlan(streams, version);
   if (fitsInto(whole, room) || streams.length === 0) return [whole];
   const { small = [], large = [] } = Object.groupBy(streams, (stream) =>
-    fitsInto(planOf([stream], version), room) ? "small" : "large",
+    fitsInto(buildDrillPlan([stream], version), room) ? "small" : "large",
   );
   const inHalves = (some: readonly PlannedStream[]): readonly DrillPlan[] => {
-    const plan = planOf(some, version);
+    const plan = buildDrillPlan(some, version);
     const half = Math.ceil(some.length / 2);
     return fitsInto(plan, room) ? [plan] : [some.slice(0, half), some.slice(half)].flatMap(inHalves);
   };
@@ -45,7 +45,7 @@ function newestPart(stream: PlannedStream, version: ServerVersion, room: DrillRo
   ];
   const planAt = (index: number): DrillPlan => {
     const part = { ...stream, firstSequence: starts[index] };
-    const plan = planOf([part], version);
+    const plan = buildDrillPlan([part], version);
     if (!isInMemory(part) || part.firstSequence === undefined) return plan;
     const { messages } = restoredSize(part);
     const entries = messages + Math.min(messages, record.state.num_subjects ?? 1);
@@ -53,7 +53,7 @@ function newestPart(stream: PlannedStream, version: ServerVersion, room: DrillRo
     return { ...plan, memoryBytes: 2 * (plan.memoryBytes + entries * memoryPerEntry) };
   };
   let [low, high] = [0, starts.length - 1];
-  checkRoom(planAt(high), room);
+  checkDrillSpace(planAt(high), room);
   const share = { ...room, free: room.free * partShare, budget: room.budget * partShare };
   while (low < high) {
     const middle = Math.floor((low + high) / 2);

@@ -8,7 +8,7 @@ import { releaseSource } from "./fetch-from-release.ts";
 import { withoutForeignDirectories } from "./foreign-paths.ts";
 import { binaryName, inScratch, type ServerSource, serverVersionOf } from "./run-program.ts";
 import { addToCache, cachedServer, serverCache } from "./server-cache.ts";
-import { exactVersion, isVersion, minorOf, newestFirst, versionFits } from "./server-versions.ts";
+import { byNewestVersion, exactVersion, isVersion, minorOf, versionFits } from "./server-versions.ts";
 
 export interface FoundServer {
   readonly path: string;
@@ -105,7 +105,7 @@ async function findInDirectory({
 }: Pick<Search, "wanted" | "env" | "tried">): Promise<FoundServer | undefined> {
   const directory = env.RELIGHT_SERVER_DIRECTORY ?? (existsSync(packagedServers) && packagedServers);
   if (!directory) return undefined;
-  const versions = (await readdir(directory).catch(() => [])).sort(newestFirst);
+  const versions = (await readdir(directory).catch(() => [])).sort(byNewestVersion);
   const fitting = versions.filter((version) => versionFits(version, wanted));
   const found = await firstCached(directory, fitting, wanted);
   if (found) return { ...found, from: "RELIGHT_SERVER_DIRECTORY" };
@@ -161,7 +161,7 @@ async function findCachedOrFetch(search: Search): Promise<FoundServer | undefine
   }
   // A host without the internet still has what an earlier release of Relight fetched.
   const others = (await readdir(cache).catch(() => [])).filter((name) => minorOf(name) === minorOf(exact));
-  return await firstCached(cache, others.sort(newestFirst), wanted);
+  return await firstCached(cache, others.sort(byNewestVersion), wanted);
 }
 
 /** The first server in these places of the cache that runs and fits. */
@@ -189,7 +189,7 @@ export function offers(sources: readonly ServerSource[], exact: string, wanted: 
       .filter((version) => version !== exact && versionFits(version, wanted))
       .map((version) => ({ source, version })),
   );
-  older.sort((a, b) => newestFirst(a.version, b.version));
+  older.sort((a, b) => byNewestVersion(a.version, b.version));
   return [...sources.map((source) => ({ source, version: exact })), ...older];
 }
 

@@ -31,7 +31,7 @@ export function exactVersion(wanted: string | undefined): string | undefined {
 export const minorOf = (version: string): string => version.split(".", 2).join(".");
 
 /** Sorts exact versions, the newest first. */
-export const newestFirst = (a: string, b: string): number => b.localeCompare(a, "en", { numeric: true });
+export const byNewestVersion = (a: string, b: string): number => b.localeCompare(a, "en", { numeric: true });
 
 /**
  * Whether a binary of `version` satisfies what is wanted: a minor version, an exact one, or by default any supported

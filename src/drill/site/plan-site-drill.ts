@@ -3,11 +3,11 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import { originsOf } from "../../restore/plan/copying-rules.ts";
+import { configuredOrigins } from "../../restore/plan/copying-rules.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
 import { OriginFinder } from "../../restore/target/find-origins.ts";
-import { checkRoom, type DrillRoom } from "../restore/drill-room.ts";
-import { bytesOf, type DrillPlan, planOf } from "../restore/plan-drill.ts";
+import { checkDrillSpace, type DrillRoom } from "../restore/drill-room.ts";
+import { buildDrillPlan, bytesOf, type DrillPlan } from "../restore/plan-drill.ts";
 import { isInMemory, type PlannedStream, plannedStream } from "../restore/planned-stream.ts";
 import { spaceNeeded } from "../restore/space-needed.ts";
 
@@ -30,7 +30,7 @@ export async function streamsToDrill(
   for (const state of wanted) {
     const stream = await plannedStream(repository, state);
     streams.push(stream);
-    const keys = originsOf(stream.record.config).flatMap((source) => finder.find(state.entry, source));
+    const keys = configuredOrigins(stream.record.config).flatMap((source) => finder.find(state.entry, source));
     for (const origin of keys.flatMap((key) => all.get(key) ?? [])) wanted.add(origin);
   }
   return streams;
@@ -52,13 +52,13 @@ export function planSiteDrill(
   const replicas = streams.flatMap((one) => Array.from({ length: replicasOf(one.record) }, () => one));
   const [few, many] = [spaceNeeded(replicas, version, atOnce.large), spaceNeeded(replicas, version, atOnce.small)];
   const plan = {
-    ...planOf(streams, version),
+    ...buildDrillPlan(streams, version),
     bytes: Math.min(many, few + (atOnce.small - atOnce.large) * atOnce.smallBytes),
     memoryBytes: bytesOf(replicas.filter(isInMemory)),
   };
   const advice =
     `A site drill restores all streams in full at the same time. Omit ${Flag.allAccounts} to test streams in ` +
     "batches and large streams partially.";
-  checkRoom(plan, room, advice);
+  checkDrillSpace(plan, room, advice);
   return plan;
 }

@@ -10,7 +10,7 @@ import type { V1Evidence } from "./v1-evidence.ts";
  * a block when an older one is evicted during the snapshot; only the index, written last, reveals it. Messages after
  * the last copied record are no loss: they arrived too late for the snapshot. Pure.
  */
-export function findLosses(evidence: V1Evidence, live: SequenceRanges, matches: boolean): ArchiveProblem[] {
+export function findArchiveLosses(evidence: V1Evidence, live: SequenceRanges, matches: boolean): ArchiveProblem[] {
   const { indexDb } = evidence;
   if (indexDb) return [...lossesByIndex(evidence, indexDb, matches)];
   return [...lossesByBlockIndexes(evidence, live)];

@@ -1,6 +1,6 @@
 import type { SequenceRanges } from "../sequence-ranges.ts";
 import type { ArchiveReport, GoneSequences, LiveMessages } from "./archive-report.ts";
-import { findLosses, isConsistent, liveByIndex, missingByIndex } from "./find-losses.ts";
+import { findArchiveLosses, isConsistent, liveByIndex, missingByIndex } from "./find-losses.ts";
 import type { V1Evidence } from "./v1-evidence.ts";
 
 /** A report without the sizes, which the walk knows. */
@@ -33,7 +33,7 @@ export function judgeV1(evidence: V1Evidence, reasons = false): Verdict {
     expired: evidence.ages.expired.intersection(live).count,
     ttlMessages: evidence.ages.withTtl.intersection(live).count,
     ...(reasons && { gone: goneSequences(evidence, live) }),
-    problems: [...evidence.problems, ...findLosses(evidence, live, matches)],
+    problems: [...evidence.problems, ...findArchiveLosses(evidence, live, matches)],
     resurrects: index === "idx" ? 0 : stored.count - live.count,
     liveWithoutIndexDiffers: index !== "none" && !withoutIndex.equals(live),
   };

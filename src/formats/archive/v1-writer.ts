@@ -1,6 +1,6 @@
 import { emptyBlockIndex } from "../filestore/block-index.ts";
 import { encodeConsumerState } from "../filestore/consumer-state.ts";
-import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
+import { blockKey, checksumText, consumerKey, streamHashKey } from "../filestore/highway-keys.ts";
 import { serverJson } from "../json/server-json.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { S2Encoder } from "../s2/s2-encoder.ts";
@@ -81,7 +81,7 @@ export class V1Writer {
     if (options.restoredOrigins) this.#sources = new SourceProgress(options.restoredOrigins);
     const meta = encoder.encode(serverJson({ Created: created, ...config }));
     this.#file("meta.inf", meta);
-    this.#file("meta.sum", encoder.encode(this.#sum(streamKey(config.name), meta)));
+    this.#file("meta.sum", encoder.encode(this.#sum(streamHashKey(config.name), meta)));
   }
 
   /** Adds live messages from a walk through a v2 archive. */
@@ -184,7 +184,7 @@ export class V1Writer {
     if (!index) return;
     const file = new Uint8Array(index.length + 8);
     file.set(index);
-    const hash = this.#hash(streamKey(this.#options.config.name), index);
+    const hash = this.#hash(streamHashKey(this.#options.config.name), index);
     new DataView(file.buffer).setBigUint64(index.length, hash, true);
     this.#file("msgs/index.db", file);
   }

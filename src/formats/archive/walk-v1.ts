@@ -1,5 +1,5 @@
 import { decodeBlockIndex } from "../filestore/block-index.ts";
-import { blockKey, checksumText, streamKey } from "../filestore/highway-keys.ts";
+import { blockKey, checksumText, streamHashKey } from "../filestore/highway-keys.ts";
 import { parseIndexDb } from "../filestore/index-db.ts";
 import { decodeStreamMeta } from "../filestore/meta-inf.ts";
 import { RecordRows, type Scan } from "../kernels/kernels.ts";
@@ -92,7 +92,7 @@ class V1Walk {
     const meta = yield* this.#context.description(size, (bytes) => {
       const decoded = decodeStreamMeta(bytes);
       const { kernels, start } = this.#context.window;
-      kernels.setHighwayKey(streamKey(decoded.name));
+      kernels.setHighwayKey(streamHashKey(decoded.name));
       this.#metaHash = checksumText(kernels.highway64(start, size));
       return decoded;
     });
@@ -111,7 +111,7 @@ class V1Walk {
   *#index(stream: string, entry: TarEntry): Parsing {
     if (this.#hasIndex) throw this.#context.damaged("duplicate archive entry");
     this.#hasIndex = true;
-    this.#sink.index(yield* parseIndexDb(this.#context.window, entry.name, entry.size, streamKey(stream)));
+    this.#sink.index(yield* parseIndexDb(this.#context.window, entry.name, entry.size, streamHashKey(stream)));
   }
 }
 

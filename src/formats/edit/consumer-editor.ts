@@ -4,10 +4,10 @@ import type { ArchiveEdit } from "./archive-edit.ts";
 import {
   type ConsumerEdit,
   editConsumerState,
-  placed,
+  positionedConsumer,
   renameConsumerFilters,
   renumberedStart,
-  withPosition,
+  withStartPosition,
 } from "./edit-consumers.ts";
 
 export interface EditedConsumers {
@@ -56,7 +56,7 @@ export class ConsumerEditor {
         dropped.push(unwanted);
         continue;
       }
-      const renamed = this.#renamed(placed(consumer));
+      const renamed = this.#renamed(positionedConsumer(consumer));
       if (!renamed) {
         dropped.push({ name: consumer.name, reason: "the subject mapping covers only part of the consumer's filter" });
         continue;
@@ -87,7 +87,8 @@ export class ConsumerEditor {
     const change = this.#edit.changeConsumers?.find(({ name }) => name === consumer.name);
     if (change === undefined) return consumer;
     const config = Object.entries({ ...consumer.config, ...change.fields });
-    const state = change.keepsStart && consumer.state ? withPosition(consumer.state, consumer.config) : consumer.state;
+    const state =
+      change.keepsStart && consumer.state ? withStartPosition(consumer.state, consumer.config) : consumer.state;
     return { ...consumer, state, config: Object.fromEntries(config.filter(([, value]) => value !== null)) };
   }
 }

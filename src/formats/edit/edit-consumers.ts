@@ -46,7 +46,7 @@ export function editConsumerState(state: ConsumerState, edit: ConsumerEdit): Con
  */
 export function withinStream(given: ArchivedConsumer, lastSequence: number): ArchivedConsumer {
   const kept = SequenceRanges.from(lastSequence > 0 ? [[1, lastSequence]] : []);
-  const consumer = placed(given);
+  const consumer = positionedConsumer(given);
   const { state } = consumer;
   return state ? { ...consumer, state: editConsumerState(state, { kept, lastSequence, renumbered: false }) } : consumer;
 }
@@ -55,7 +55,7 @@ export function withinStream(given: ArchivedConsumer, lastSequence: number): Arc
  * Gives a consumer that starts at a sequence, and has no state, the state with the same meaning. The state can be
  * edited, but the configuration must not change: clients request the consumer with the start that they know. Pure.
  */
-export function placed(consumer: ArchivedConsumer): ArchivedConsumer {
+export function positionedConsumer(consumer: ArchivedConsumer): ArchivedConsumer {
   const { opt_start_seq: start } = consumer.config;
   if (consumer.state || typeof start !== "number" || start < 1) return consumer;
   const before = { consumer: 0, stream: start - 1 };
@@ -67,7 +67,7 @@ export function placed(consumer: ArchivedConsumer): ArchivedConsumer {
  * A server takes a state of zeros for none, and then starts the consumer by its deliver policy. One delivery also tells
  * the restored consumer from one that a controller has created.
  */
-export function withPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
+export function withStartPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
   if (state.delivered.consumer > 0 || (config.deliver_policy ?? "all") === "all") return state;
   const begun = { consumer: 1, stream: state.delivered.stream };
   return { ...state, delivered: begun, ackFloor: begun };

@@ -143,7 +143,7 @@ export class StreamEditor {
 }
 
 /** The state of a stream as servers write it. Pure. */
-export function stateOf({
+export function stateFromCounts({
   messages,
   bytes,
   firstSequence,
@@ -164,7 +164,7 @@ export function stateOf({
 
 /** What a v2 archive has before its messages: the state, and then the consumers. Pure. */
 export const describeHead = (content: ContentNumbers, consumers: readonly ArchivedConsumer[]): Description[] => [
-  describeState({ ...stateOf(content), consumer_count: consumers.length }),
+  describeState({ ...stateFromCounts(content), consumer_count: consumers.length }),
   ...consumers.map(({ name, config, state }) => describeConsumer(name, config, state)),
 ];
 

@@ -5,14 +5,14 @@ import { feedParser } from "../../../test/support/feed-parser.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { type BlockToIndex, encodeDeletedMap, encodeIndexDb, type IndexedSubject } from "./encode-index-db.ts";
 import { HighwayHash } from "./highway-hash.ts";
-import { streamKey } from "./highway-keys.ts";
+import { streamHashKey } from "./highway-keys.ts";
 import { type IndexDb, parseIndexDb } from "./index-db.ts";
 
 function parse(index: Uint8Array): IndexDb {
-  const hash = new HighwayHash(streamKey("S"));
+  const hash = new HighwayHash(streamHashKey("S"));
   hash.update(index);
   const file = new ByteWriter().bytes(index).u64(hash.digest()).finish();
-  return feedParser(file, (window) => parseIndexDb(window, "msgs/index.db", file.length, streamKey("S")));
+  return feedParser(file, (window) => parseIndexDb(window, "msgs/index.db", file.length, streamHashKey("S")));
 }
 
 /** Blocks with live and missing sequences in runs, one behind another. */

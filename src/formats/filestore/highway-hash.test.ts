@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Kernels } from "../kernels/kernels.ts";
 import { HighwayHash } from "./highway-hash.ts";
-import { blockKey, checksumText, consumerKey, streamKey } from "./highway-keys.ts";
+import { blockKey, checksumText, consumerKey, streamHashKey } from "./highway-keys.ts";
 
 /** Bytes that look random and are the same in every run. */
 function noise(length: number, seed = 1): Uint8Array {
@@ -46,9 +46,9 @@ describe("HighwayHash", () => {
 describe("highway keys", () => {
   it("are the SHA-256 of the stream's name, with the block's number or the consumer's name", () => {
     const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
-    assert.equal(hex(streamKey("abc")), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
-    assert.equal(hex(blockKey("ORDERS", 12)), hex(streamKey("ORDERS-12")));
-    assert.equal(hex(consumerKey("ORDERS", "c")), hex(streamKey("ORDERS/c")));
+    assert.equal(hex(streamHashKey("abc")), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
+    assert.equal(hex(blockKey("ORDERS", 12)), hex(streamHashKey("ORDERS-12")));
+    assert.equal(hex(consumerKey("ORDERS", "c")), hex(streamHashKey("ORDERS/c")));
   });
 
   it("are written into meta.sum with the lowest byte first", () => {

@@ -6,7 +6,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 const encoder = new TextEncoder();
 
 /** Returns the key for `meta.sum` and `index.db`. */
-export function streamKey(stream: string): Uint8Array {
+export function streamHashKey(stream: string): Uint8Array {
   return sha256(encoder.encode(stream));
 }
 

@@ -4,13 +4,13 @@ import fc from "fast-check";
 import { feedParser } from "../../../test/support/feed-parser.ts";
 import { indexDb, type TestIndex } from "../../../test/support/index-db-writer.ts";
 import { isRelightError } from "../../errors.ts";
-import { streamKey } from "./highway-keys.ts";
+import { streamHashKey } from "./highway-keys.ts";
 import { type IndexDb, parseIndexDb } from "./index-db.ts";
 
 const name = "msgs/index.db";
 
 function parse(bytes: Uint8Array, piece?: number): IndexDb {
-  return feedParser(bytes, (window) => parseIndexDb(window, name, bytes.length, streamKey("S")), piece);
+  return feedParser(bytes, (window) => parseIndexDb(window, name, bytes.length, streamHashKey("S")), piece);
 }
 
 function refuses(bytes: Uint8Array, message: RegExp): void {

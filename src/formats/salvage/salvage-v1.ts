@@ -2,7 +2,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { liveByIndex } from "../archive/find-losses.ts";
 import { MalformedBytes } from "../byte-reader.ts";
 import { decodeBlockIndex } from "../filestore/block-index.ts";
-import { streamKey } from "../filestore/highway-keys.ts";
+import { streamHashKey } from "../filestore/highway-keys.ts";
 import { type IndexDb, parseIndexDb } from "../filestore/index-db.ts";
 import { RecordRows, RowFlag } from "../kernels/kernels.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
@@ -154,7 +154,7 @@ class V1Salvage {
     if ((yield* this.#input.upTo(file.size)) < file.size) return this.#badIndex(file, offset, "entry is truncated");
     const bytes = this.#input.window.slice(0, file.size).slice();
     try {
-      const key = streamKey(this.#descriptions.stream);
+      const key = streamHashKey(this.#descriptions.stream);
       this.#index = yield* parseIndexDb(this.#input.window, file.name, file.size, key);
       this.#indexedUpTo = this.#index.lastSequence;
       this.#indexFirst = this.#lastBlock === 0;

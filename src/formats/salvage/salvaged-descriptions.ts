@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { MalformedBytes } from "../byte-reader.ts";
 import { decodeConsumerState } from "../filestore/consumer-state.ts";
-import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
+import { blockKey, checksumText, consumerKey, streamHashKey } from "../filestore/highway-keys.ts";
 import { decodeConsumerMeta, decodeStreamMeta } from "../filestore/meta-inf.ts";
 import { serverJson } from "../json/server-json.ts";
 import type { Parsing } from "../window.ts";
@@ -74,7 +74,7 @@ export class SalvagedDescriptions {
     const meta = own?.bytes ?? encoder.encode(serverJson({ Created: created, ...config }));
     this.#stream = own?.name ?? (config?.name as string);
     repaired.file("meta.inf", meta);
-    repaired.file("meta.sum", encoder.encode(this.#hash(streamKey(this.#stream), meta)));
+    repaired.file("meta.sum", encoder.encode(this.#hash(streamHashKey(this.#stream), meta)));
   }
 
   #ownMeta(): { readonly name: string; readonly bytes: Uint8Array } | undefined {
@@ -82,7 +82,7 @@ export class SalvagedDescriptions {
     if (!bytes) return undefined;
     try {
       const { name } = decodeStreamMeta(bytes);
-      return this.#hash(streamKey(name), bytes) === this.#sum ? { name, bytes } : undefined;
+      return this.#hash(streamHashKey(name), bytes) === this.#sum ? { name, bytes } : undefined;
     } catch (error) {
       if (error instanceof MalformedBytes) return undefined;
       throw error;

@@ -77,4 +77,5 @@ export interface ServerSettings extends Listener {
   };
 }
 
-export const settingsOf = ({ settings }: Pick<SiteServer, "settings">): ServerSettings => settings as ServerSettings;
+export const getServerSettings = ({ settings }: Pick<SiteServer, "settings">): ServerSettings =>
+  settings as ServerSettings;

@@ -18,7 +18,7 @@ import { isWholeSurvey, type SiteSurvey, splitIdentity, streamsOfSite } from "./
 import { surveySite } from "./survey-site.ts";
 import type { SystemLink } from "./system-requests.ts";
 import { accountByJwt, accountSeenBySystem, requireSameServers } from "./system-witness.ts";
-import { type WayOptions, WaysIn } from "./ways-in.ts";
+import { LoginMethods, type WayOptions } from "./ways-in.ts";
 import { withSystemAccount } from "./with-system-account.ts";
 
 export interface SiteAccessOptions extends WayOptions, Pick<Logins, "told"> {
@@ -28,13 +28,13 @@ export interface SiteAccessOptions extends WayOptions, Pick<Logins, "told"> {
 /** The way into all accounts of a site. It holds one connection, to the system account. */
 export class SiteAccess implements AccountAccess {
   readonly #options: SiteAccessOptions;
-  readonly #ways: WaysIn;
+  readonly #ways: LoginMethods;
   #system: NatsConnection;
   #survey: SiteSurvey | undefined;
   #names = AccountNames.none;
   #expected: ReadonlyMap<string, string | null> = new Map();
 
-  private constructor(options: SiteAccessOptions, ways: WaysIn, system: NatsConnection) {
+  private constructor(options: SiteAccessOptions, ways: LoginMethods, system: NatsConnection) {
     this.#options = options;
     this.#ways = ways;
     this.#system = system;
@@ -42,7 +42,7 @@ export class SiteAccess implements AccountAccess {
 
   /** Throws CONNECT_FAILED, AUTH_FAILED, CREDENTIALS_INVALID, CANCELLED. */
   static async connect(options: SiteAccessOptions, signal?: AbortSignal): Promise<SiteAccess> {
-    const ways = new WaysIn(options, {
+    const ways = new LoginMethods(options, {
       witness: (connection, jwt) => access.#witness(connection, jwt),
       jwtOf: async (id) =>
         (await access.#jwtOf(id, undefined).catch(ignoring())) ?? access.#expected.get(id) ?? undefined,

@@ -44,7 +44,7 @@ interface Candidate {
 const configuredHint = `Add a user for this account with ${Flag.accountContext}, or use ${Flag.credentialsCommand}. With auth callout, the user must be assigned to this account.`;
 
 /** The ways to get a user of an account. */
-export class WaysIn {
+export class LoginMethods {
   readonly #options: WayOptions;
   readonly #site: SiteKnowledge;
   readonly #owners: UserOwners;

@@ -5,7 +5,7 @@ import { clockOf } from "../../system/context.ts";
 import type { ConsumerInfo } from "../api-types.ts";
 import { overwritesMessages } from "../limit-of.ts";
 import { permissionDenied } from "../permission-denied.ts";
-import { Silence } from "../silence.ts";
+import { IdleTimer } from "../silence.ts";
 import { drained, transferMs } from "../slow-link.ts";
 import { DeliveryScanner } from "../wire/protocol-reader.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "../wire/wire.ts";
@@ -105,7 +105,7 @@ class OrderedReading {
   readonly #connection: Wire;
   #scanner: DeliveryScanner | undefined;
   readonly #end = Promise.withResolvers<CaptureEnd>();
-  readonly #silence: Silence;
+  readonly #silence: IdleTimer;
   readonly #catchUp: CatchUp | undefined;
   #next: number;
   #delivery = 1;
@@ -124,7 +124,7 @@ class OrderedReading {
     this.#next = range.from;
     // Prevents an unhandled rejection if it fails before anyone awaits it.
     this.#end.promise.catch(() => {});
-    this.#silence = new Silence(range.silenceMs, (tooLong) => this.#check(tooLong), range);
+    this.#silence = new IdleTimer(range.silenceMs, (tooLong) => this.#check(tooLong), range);
     const listener = { caughtUp: () => this.#done(), failed: (error: unknown) => this.#interruptFor(error) };
     this.#catchUp = overwritesMessages(range.config) ? new CatchUp(range, listener) : undefined;
   }

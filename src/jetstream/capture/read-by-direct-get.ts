@@ -1,7 +1,7 @@
 import { createInbox, type Msg, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../permission-denied.ts";
-import { Silence } from "../silence.ts";
+import { IdleTimer } from "../silence.ts";
 import { transferMs } from "../slow-link.ts";
 import { onRefusedPublish } from "../wire/wire.ts";
 import { messagesInBudget, withinBudget } from "./answer-budget.ts";
@@ -54,7 +54,7 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
   const inbox = createInbox(range.inboxPrefix);
   const done = Promise.withResolvers<BatchEnd>();
   let hasEnded = false;
-  using silence = new Silence(
+  using silence = new IdleTimer(
     silenceMs,
     (tooLong) => {
       if (signal?.aborted) done.resolve({ problem: "cancelled" });

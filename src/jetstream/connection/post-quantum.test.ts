@@ -13,7 +13,7 @@ import { isAccountKey } from "../accounts/account-key.ts";
 import { AccountNames } from "../accounts/account-names.ts";
 import { issueUser } from "../accounts/issue-user.ts";
 import { isSignedByOperator } from "../accounts/jwt-signers.ts";
-import { WaysIn } from "../accounts/ways-in.ts";
+import { LoginMethods } from "../accounts/ways-in.ts";
 import { encodedKey } from "./native-key.ts";
 import { idOfKey } from "./post-quantum.ts";
 import { resolveConnectionSettings } from "./resolve-connection-settings.ts";
@@ -45,7 +45,10 @@ it("says that it cannot use the seed of an account that has moved to a post-quan
     const old = nkeys.createAccount();
     await writeFile(join(signingKeys, "all"), `${seed("A")}\n${Buffer.from(old.getSeed())}\n`);
     const base = resolveConnectionSettings({ context: false }, {});
-    const ways = new WaysIn({ base, signingKeys }, { witness: async () => undefined, jwtOf: async () => undefined });
+    const ways = new LoginMethods(
+      { base, signingKeys },
+      { witness: async () => undefined, jwtOf: async () => undefined },
+    );
     await ways.refresh();
     const id = old.getPublicKey();
     const wanted = { id, name: "SHOP", jwt: signJwt(id, nkeys.createOperator(), "SHOP", { public_key: publicKey(0) }) };

@@ -5,7 +5,7 @@ import { lifecycleRule as rule } from "../../../test/support/amazon-bucket.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { Repository } from "../../repository/repository.ts";
-import { rulesIn } from "../../repository/store/gcs/gcs-rules.ts";
+import { parseBucketRules } from "../../repository/store/gcs/gcs-rules.ts";
 import { makerOf } from "../../repository/store/s3/s3-rules.ts";
 import { s3Store } from "../../repository/store/s3/s3-store.ts";
 import { openStore } from "../../repository/store/store-kinds.ts";
@@ -65,7 +65,7 @@ describe("the check of a bucket's rules", () => {
     ];
     const lifecycle = { rule: conditions.map((condition) => ({ action: { type: "Delete" as const }, condition })) };
     assert.deepEqual(
-      rulesIn({ lifecycle }).map(({ action }) => action),
+      parseBucketRules({ lifecycle }).map(({ action }) => action),
       ["expire", "remove old versions", "remove old versions"],
     );
   });

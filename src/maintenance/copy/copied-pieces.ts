@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { ignoring } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { endNote } from "../../repository/runs/end-note.ts";
 import { pendingPrefix } from "../../repository/runs/prune-notes.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isOutOfReach, keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { sequencesIn } from "../../repository/snapshots/segment-sieve.ts";
+import { sequencesInSegment } from "../../repository/snapshots/segment-sieve.ts";
 import { packsOf } from "../../repository/snapshots/snapshot.ts";
 import type { IndexPage, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { withoutWithdrawn } from "../../repository/store/deletions.ts";
@@ -85,17 +85,17 @@ export class CopiedPieces {
   }
 
   async #pair(place: PiecePlace, copy: CopiedRecord): Promise<void> {
-    const known = this.records.get(placeOf(place));
-    if (known && placeOf(known.record) === placeOf(copy.record)) return;
+    const known = this.records.get(pieceLocationKey(place));
+    if (known && pieceLocationKey(known.record) === pieceLocationKey(copy.record)) return;
     const [from, to] = [await this.#source.readRecord(place), await this.#target.readRecord(copy.record)];
-    this.records.set(placeOf(place), { record: copy.record, packs: copy.packs });
+    this.records.set(pieceLocationKey(place), { record: copy.record, packs: copy.packs });
     for (const [index, earlier] of from.before.entries()) {
       const copied = to.before[index];
       if (copied) await this.#pair(earlier.record, copied);
     }
     for (const [index, segment] of from.segments.entries()) {
       const copied = to.segments[index] as Segment;
-      const only = copied.messages < segment.messages ? sequencesIn(segment, from.live) : undefined;
+      const only = copied.messages < segment.messages ? sequencesInSegment(segment, from.live) : undefined;
       this.segments.set(segmentKey(from, segment), { copy: copied, only });
     }
     for (const { sequence, mark } of from.marks) {
@@ -108,7 +108,7 @@ export class CopiedPieces {
   /** Forgets the segments in these packs of the target, and these records of the source, so that they are copied again. */
   leave(packs: ReadonlySet<string>, records: readonly PiecePlace[]): void {
     for (const [key, { copy }] of this.segments) if (packs.has(copy.pack)) this.segments.delete(key);
-    for (const place of records) this.records.delete(placeOf(place));
+    for (const place of records) this.records.delete(pieceLocationKey(place));
   }
 
   /** Loads the checkpoints of killed copies. */

@@ -1,10 +1,10 @@
 import type { RelightError } from "../../errors.ts";
 import type { Change, ExpiredChanges } from "../../repository/log/change.ts";
-import { withoutExpired } from "../../repository/log/expired-changes.ts";
+import { withoutExpiredChanges } from "../../repository/log/expired-changes.ts";
 import { type LogName, listLog, logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, loadChanges, putLog, readLogIndex, sealLog } from "../../repository/log/log-object.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { hashMessage } from "../../repository/snapshots/keyed-hash.ts";
 import { isDamage, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark } from "../../repository/snapshots/stream-record.ts";
@@ -42,7 +42,7 @@ export async function copyLog(source: Repository, target: Repository, options: C
     signal?.throwIfAborted();
     try {
       const index = await readLogIndex(source, object);
-      const { changes, expired } = withoutExpired(
+      const { changes, expired } = withoutExpiredChanges(
         index,
         await expiredIn(target, copies.get(object.writer) ?? [], object),
       );
@@ -81,7 +81,7 @@ function withHashesOf({ hash }: Repository, change: Change<LogSegment>, reader: 
   const segments = change.segments.map((segment) => {
     reader.read(segment.content, (batch) => {
       for (const [row, sequence] of batch.rows.sequence.subarray(0, batch.count).entries()) {
-        if (wanted.has(sequence)) marks.push({ sequence, mark: markOf(batch, row, hash) });
+        if (wanted.has(sequence)) marks.push({ sequence, mark: hashMessage(batch, row, hash) });
       }
     });
     return { ...segment, name: hash.ofSegment(segment.content) };

@@ -1,12 +1,12 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { byPlace, type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
+import { byPlace, type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
-import { markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { hashMessage } from "../../repository/snapshots/keyed-hash.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
-import { type SegmentSieve, sequencesIn } from "../../repository/snapshots/segment-sieve.ts";
+import { type SegmentSieve, sequencesInSegment } from "../../repository/snapshots/segment-sieve.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
@@ -44,10 +44,10 @@ export async function planSnapshotCopy(
 ): Promise<SnapshotCopyPlan> {
   const records = new Map<string, StreamRecord>();
   const visit = async (place: PiecePlace): Promise<void> => {
-    if (copied.records.has(placeOf(place)) || records.has(placeOf(place))) return;
+    if (copied.records.has(pieceLocationKey(place)) || records.has(pieceLocationKey(place))) return;
     const record = await source.readRecord(place);
     for (const earlier of record.before) await visit(earlier.record);
-    records.set(placeOf(place), record);
+    records.set(pieceLocationKey(place), record);
   };
   for (const { record } of snapshot.streams) await visit(record);
   const named = new Map<string, WantedSegment>();
@@ -57,7 +57,7 @@ export async function planSnapshotCopy(
       const isInside = ({ sequence, mark }: MessageMark): boolean =>
         sequence >= segment.first && sequence <= segment.last && !copied.marks.has(mark);
       const { marks = [], live: earlier } = named.get(key) ?? {};
-      const own = sequencesIn(segment, record.live);
+      const own = sequencesInSegment(segment, record.live);
       const live = earlier?.union(own) ?? own;
       const known = copied.segments.get(key);
       const isThere = known !== undefined && (known.only === undefined || live.difference(known.only).count === 0);
@@ -135,7 +135,7 @@ async function copySegment(
     sieve.reader.read(stored, (batch) => {
       for (let row = 0; row < batch.count; row++) {
         const mark = known.get(batch.rows.sequence[row] as number);
-        if (mark !== undefined) copied.marks.set(mark, markOf(batch, row, target.hash));
+        if (mark !== undefined) copied.marks.set(mark, hashMessage(batch, row, target.hash));
       }
     });
   }
@@ -165,4 +165,4 @@ async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRe
 }
 
 const copyOf = (copied: CopiedPieces, place: PiecePlace): CopiedRecord =>
-  copied.records.get(placeOf(place)) as CopiedRecord;
+  copied.records.get(pieceLocationKey(place)) as CopiedRecord;

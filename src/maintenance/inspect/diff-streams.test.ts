@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { publishAll } from "../../../test/support/publish.ts";
 import { objectName, openShop, orders, user } from "../../../test/support/shop.ts";
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
-import { sourceOf } from "../../source/repository-source.ts";
+import { toMessageSource } from "../../source/repository-source.ts";
 import { compareBuckets } from "./compare-buckets.ts";
 import { diffStreams } from "./diff-streams.ts";
 
@@ -32,8 +32,8 @@ describe("a comparison of two moments", () => {
       for await (const difference of diffStreams(story.repository, [a, b], [])) {
         const { stream, change, added, removed, config, consumers, before, after } = difference;
         const entries = await compareBuckets(
-          before && { all: sourceOf(before), own: sourceOf(before, removed) },
-          after && { all: sourceOf(after), own: sourceOf(after, added) },
+          before && { all: toMessageSource(before), own: toMessageSource(before, removed) },
+          after && { all: toMessageSource(after), own: toMessageSource(after, added) },
         );
         const keys = [...entries].map(({ change, entry }) => `${change} ${"key" in entry ? entry.key : entry.name}`);
         found[stream.slice(3)] = [change, [...added], [...removed], [...config, ...consumers], keys];

@@ -7,10 +7,10 @@ import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
-import { readMoment, type StreamState } from "../../source/choose-state.ts";
+import { readStatesAt, type StreamState } from "../../source/choose-state.ts";
 import { backupExpiredError } from "../../source/expired-streams.ts";
 import { restoreWarnings } from "../../source/moment-warnings.ts";
-import { isNamed, isPattern } from "../../source/select-streams.ts";
+import { isPattern, matchesStreamName } from "../../source/select-streams.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
@@ -29,7 +29,7 @@ export interface StreamDifference extends SettingsChanges {
 }
 
 /**
- * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link readMoment} takes them. `names`: only
+ * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link readStatesAt} takes them. `names`: only
  * these streams, unless it is empty. `onWarning` learns what is not exact at a time, also of streams that do not
  * differ. `onExpired` learns which streams cannot be compared, because a backup has expired. Throws STREAM_NOT_FOUND,
  * BACKUP_EXPIRED for a named stream, and what reading the repository throws.
@@ -41,25 +41,26 @@ export async function* diffStreams(
   onWarning?: (stream: string, text: string) => void,
   onExpired?: (streams: readonly StreamName[]) => void,
 ): AsyncGenerator<StreamDifference> {
-  const first = await readMoment(repository, { snapshot: moments[0] });
-  const second = await readMoment(repository, { snapshot: moments[1] });
+  const first = await readStatesAt(repository, { snapshot: moments[0] });
+  const second = await readStatesAt(repository, { snapshot: moments[1] });
   const [before, after] = [first.states, second.states];
   const states = new Map([...before, ...after]);
   const known = [...Array.from(states.values(), ({ entry }) => entry), ...first.expired, ...second.expired];
   const names = await withAccountKeys(repository, typed, known);
   for (const name of names) {
-    if (known.some((entry) => isNamed(entry, name))) continue;
+    if (known.some((entry) => matchesStreamName(entry, name))) continue;
     throw new RelightError(
       "STREAM_NOT_FOUND",
       `stream ${name} not found at either point in time${didYouMean(name, known)}`,
     );
   }
-  const isMeant = (stream: StreamName): boolean => names.length === 0 || names.some((name) => isNamed(stream, name));
+  const isMeant = (stream: StreamName): boolean =>
+    names.length === 0 || names.some((name) => matchesStreamName(stream, name));
   const expired = new Map<string, StreamName>();
   for (const [moment, snapshot] of [[first, moments[0]] as const, [second, moments[1]] as const]) {
     // A stream that had been deleted by then needs no backup to be compared.
     for (const stream of moment.expired.filter((entry) => entry.vanishedAt === null && isMeant(entry))) {
-      const isRequired = !onExpired || names.some((name) => !isPattern(name) && isNamed(stream, name));
+      const isRequired = !onExpired || names.some((name) => !isPattern(name) && matchesStreamName(stream, name));
       if (isRequired) throw await backupExpiredError(repository, [stream], { snapshot });
       expired.set(keyOf(stream), stream);
     }

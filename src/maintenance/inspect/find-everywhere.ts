@@ -4,7 +4,7 @@ import { MessageFilter, type MessageSelection } from "../../formats/edit/message
 import type { Change } from "../../repository/log/change.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { readLog } from "../../repository/log/log-object.ts";
-import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
@@ -13,7 +13,7 @@ import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { noBackupLeftHint } from "../../source/expired-streams.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
 import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -93,15 +93,16 @@ async function versionsOf(
   };
   for await (const snapshot of readableSnapshots(repository, await repository.snapshots(), skip)) {
     newest = snapshot.streams;
-    for (const name of missing) if (snapshot.expired?.some((stream) => isNamed(stream, name))) expired.add(name);
+    for (const name of missing)
+      if (snapshot.expired?.some((stream) => matchesStreamName(stream, name))) expired.add(name);
     for (const entry of snapshot.streams) {
-      const found = names.filter((one) => isNamed(entry, one));
+      const found = names.filter((one) => matchesStreamName(entry, one));
       if (names.length > 0 && found.length === 0) continue;
       for (const one of found) missing.delete(one);
       const versions = streams.get(keyOf(entry)) ?? new Map<string, Version>();
       streams.set(keyOf(entry), versions);
-      const version = versions.get(placeOf(entry.record)) ?? { place: entry.record, snapshots: [] };
-      versions.set(placeOf(entry.record), version);
+      const version = versions.get(pieceLocationKey(entry.record)) ?? { place: entry.record, snapshots: [] };
+      versions.set(pieceLocationKey(entry.record), version);
       version.snapshots.push(snapshot.id);
     }
   }
@@ -132,12 +133,12 @@ async function* findInStream(
   const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();
   const isSelected = ({ first, last }: Segment): boolean =>
     last >= (select.firstSequence ?? 0) && first <= (select.lastSequence ?? Number.POSITIVE_INFINITY);
-  for (const segment of followed.filter(isSelected)) segments.set(placeOf(segment), { segment, owners: [] });
+  for (const segment of followed.filter(isSelected)) segments.set(pieceLocationKey(segment), { segment, owners: [] });
   for (const version of versions) {
     const record = await repository.readRecord(version.place);
     for (const segment of record.segments.filter(isSelected)) {
-      const known = segments.get(placeOf(segment)) ?? { segment, owners: [] };
-      segments.set(placeOf(segment), known);
+      const known = segments.get(pieceLocationKey(segment)) ?? { segment, owners: [] };
+      segments.set(pieceLocationKey(segment), known);
       known.owners.push([record, version]);
     }
   }
@@ -148,7 +149,7 @@ async function* findInStream(
   let done = 0;
   const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);
   for await (const [segment, entries] of repository.readPieces(inOrder)) {
-    const { owners = [] } = segments.get(placeOf(segment)) ?? {};
+    const { owners = [] } = segments.get(pieceLocationKey(segment)) ?? {};
     signal?.throwIfAborted();
     yield* ready(segment.first);
     const found = reader.read(entries, (batch) => {

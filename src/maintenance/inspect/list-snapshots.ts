@@ -12,7 +12,7 @@ import { readSites } from "../../repository/sites/site-list.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 
 export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finished" | "addedBytes" | "unexpected"> {
   readonly streams: number;
@@ -53,7 +53,7 @@ export async function listSnapshots(
   const latest = [...(await latestEntries(repository)).values()];
   const names = await withAccountKeys(repository, named, latest);
   const isMeant = (one: Pick<StreamEntry, "account" | "stream">): boolean =>
-    names.length === 0 || names.some((name) => isNamed(one, name));
+    names.length === 0 || names.some((name) => matchesStreamName(one, name));
   const differencesOf = await readDifferences(repository);
   const isMeantKey = (key: string): boolean => {
     const slash = key.lastIndexOf("/");

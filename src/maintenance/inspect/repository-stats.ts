@@ -1,5 +1,5 @@
 import { type LogExtent, logExtent } from "../../repository/log/log-names.ts";
-import { byPlace, type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
+import { byPlace, type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { splitPacks } from "../../repository/retention/prune.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
@@ -62,8 +62,8 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     for (const entry of streams) {
       const { record, vanishedAt } = entry;
       sizeOf(entry).addBackup(entry.takenAt);
-      const known = records.get(placeOf(record)) ?? { place: record, uses: 0 };
-      records.set(placeOf(record), known);
+      const known = records.get(pieceLocationKey(record)) ?? { place: record, uses: 0 };
+      records.set(pieceLocationKey(record), known);
       if (vanishedAt === null) known.uses++;
     }
   }
@@ -80,8 +80,9 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     counter.add(place, record);
     sizeOf(record).addRecord(place, record);
     const lastPlace = latest.get(keyOf(record))?.record;
-    if (lastPlace && placeOf(lastPlace) === placeOf(place)) lastBytes.set(keyOf(record), record.state.bytes);
-    fullBytes += record.state.bytes * (records.get(placeOf(place))?.uses ?? 0);
+    if (lastPlace && pieceLocationKey(lastPlace) === pieceLocationKey(place))
+      lastBytes.set(keyOf(record), record.state.bytes);
+    fullBytes += record.state.bytes * (records.get(pieceLocationKey(place))?.uses ?? 0);
   }
   const { needed, spare } = await splitPacks(repository, currentDate());
   const [deleted, deletedOf] = await counter.finish({ needed, spare });
@@ -116,14 +117,14 @@ async function* withEarlier(
   repository: Repository,
   places: readonly PiecePlace[],
 ): AsyncGenerator<readonly [PiecePlace, StreamRecord]> {
-  const known = new Set(places.map(placeOf));
+  const known = new Set(places.map(pieceLocationKey));
   for (const wanted = [...places]; wanted.length > 0; ) {
     for await (const [place, content] of repository.readPieces(wanted.splice(0).sort(byPlace))) {
       const record = await withSegments(decodeRecord(content), (page) => repository.readPiece(page));
       yield [place, record];
       for (const { record: earlier } of record.before) {
-        if (!known.has(placeOf(earlier))) wanted.push(earlier);
-        known.add(placeOf(earlier));
+        if (!known.has(pieceLocationKey(earlier))) wanted.push(earlier);
+        known.add(pieceLocationKey(earlier));
       }
     }
   }

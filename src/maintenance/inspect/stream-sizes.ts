@@ -1,5 +1,5 @@
 import type { Change } from "../../repository/log/change.ts";
-import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
 
@@ -51,9 +51,9 @@ export class StreamSizeCounter {
   addRecord(place: PiecePlace, record: Pick<StreamRecord, "takenAt" | "segments" | "pages">): void {
     const usedMs = Date.parse(record.takenAt);
     const add = (piece: PiecePlace, messageBytes?: number): void => {
-      const known = this.#pieces.get(placeOf(piece));
+      const known = this.#pieces.get(pieceLocationKey(piece));
       if (known) known.firstUsedMs = Math.min(known.firstUsedMs, usedMs);
-      else this.#pieces.set(placeOf(piece), { length: piece.length, messageBytes, firstUsedMs: usedMs });
+      else this.#pieces.set(pieceLocationKey(piece), { length: piece.length, messageBytes, firstUsedMs: usedMs });
     };
     add(place);
     for (const copy of (record.pages ?? []).flatMap(({ copies }) => copies)) add(copy);

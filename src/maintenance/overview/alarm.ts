@@ -141,7 +141,7 @@ export const overText = ({ text, cause }: Pick<Alarm, "text" | "cause">): string
   `Resolved: ${cause === undefined ? text : text.replace(`. Cause: ${cause}`, "")}`;
 
 /** The words of an alarm about work that is overdue. `work`: set in the agent that does the work. */
-export function overdue(
+export function describeOverdueWork(
   wrong: string,
   failure: Failure | undefined,
   work: { readonly last?: Failure | undefined } | undefined,

@@ -6,7 +6,7 @@ import type { VerifiedRepository } from "../../repository/verify/verify-reposito
 import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { Reported } from "./facts.ts";
-import { isRepaired } from "./present-damage.ts";
+import { isDamageRepaired } from "./present-damage.ts";
 
 type Told = Pick<Alarm, "id" | "kind" | "text" | "cause" | "hint">;
 
@@ -34,7 +34,7 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
   if (!first) return [];
   const streams = [...new Set(damages.flatMap((one) => one.streams))];
   const objects = damages.map(({ object }) => object);
-  if (isRepaired(damages, last)) {
+  if (isDamageRepaired(damages, last)) {
     const hint = `Keep the affected snapshots, because their undamaged data can still be restored. To clear the alarm, run: ${shellCommand`relight verify --accept-damage`}`;
     const wrong = `older backups of ${shortNameList(streams)} are damaged, but the latest backups are intact`;
     return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];

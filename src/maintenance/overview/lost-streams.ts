@@ -5,7 +5,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import { shortNameList } from "../../text/text.ts";
 import { FactReader, type RepositoryFacts } from "./facts.ts";
 import { coveredLosses, foundLosses, lossRecordsOf } from "./history-alarms.ts";
@@ -58,7 +58,7 @@ async function findLost(
   const countOf = incident === true ? undefined : lossesInIncident(facts, told, incident);
   const lost = open.flatMap((loss) => {
     const count = countOf?.(keyOf(loss)) ?? loss.backups.length;
-    const isMeant = count > 0 && (names.length === 0 || names.some((name) => isNamed(loss, name)));
+    const isMeant = count > 0 && (names.length === 0 || names.some((name) => matchesStreamName(loss, name)));
     return isMeant ? { key: keyOf(loss), hasOtherLoss: count < loss.backups.length } : [];
   });
   if (lost.length > 0) return lost;

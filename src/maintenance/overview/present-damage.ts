@@ -34,5 +34,5 @@ export const damagedLastBackups = (damages: readonly Damage[], last: readonly St
   damages.length === 0 ? [] : last.filter((entry) => damages.some((damage) => needs(entry, damage))).map(keyOf);
 
 /** Whether later backups have stored again all that was damaged. Pure. */
-export const isRepaired = (damages: readonly Damage[], last: readonly StreamEntry[]): boolean =>
+export const isDamageRepaired = (damages: readonly Damage[], last: readonly StreamEntry[]): boolean =>
   damages.every(({ streams }) => streams.length > 0) && damagedLastBackups(damages, last).length === 0;

@@ -23,7 +23,7 @@ export function replicaAlarms(facts: Pick<RepositoryFacts, "newest">): readonly 
         streams: [key],
         since: damage.since,
         until: null,
-        text: `${key}: ${damageText(damage)}`,
+        text: `${key}: ${replicaDamageText(damage)}`,
         hint: `To check all replicas and print the repair steps, run: ${command}`,
       },
     ];
@@ -31,7 +31,7 @@ export function replicaAlarms(facts: Pick<RepositoryFacts, "newest">): readonly 
 }
 
 /** "the replica on n1 is damaged at sequence 4,041". Pure. */
-export function damageText({ servers, range: [first, last] }: ReplicaDamage): string {
+export function replicaDamageText({ servers, range: [first, last] }: ReplicaDamage): string {
   const who = servers.length > 1 ? `replicas on ${nameList(servers)} are` : `replica on ${nameList(servers)} is`;
   const where =
     first === last

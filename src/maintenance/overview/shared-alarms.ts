@@ -6,7 +6,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { shardOf, shardText } from "../../repository/snapshots/shard.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import { timeText } from "../../text/text.ts";
-import { type Alarm, causedBy, type Failure, overdue, overdueSince } from "./alarm.ts";
+import { type Alarm, causedBy, describeOverdueWork, type Failure, overdueSince } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { type LateStream, lateSince, lateText, untriedStreams } from "./late-streams.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -51,7 +51,7 @@ export function sharedAlarms(
   // The first backup of a large stream takes long on a good day, too.
   const late = site.filter(({ isNew }) => !isNew || failure !== undefined);
   if (late.length > 0) {
-    const words = overdue(
+    const words = describeOverdueWork(
       `the agent has not backed up ${lateText(late)}`,
       failure ?? late.map(followed).find(Boolean),
       failures,

@@ -6,7 +6,7 @@ import { ageOf, isInFuture } from "../../repository/snapshots/times.ts";
 import { timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import { type Alarm, causedBy, type Failure, overdue, overdueSince } from "./alarm.ts";
+import { type Alarm, causedBy, describeOverdueWork, type Failure, overdueSince } from "./alarm.ts";
 import type { NewStream } from "./deleted-new-streams.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
@@ -102,7 +102,7 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
       since: overdueSince(riskSince, strictest),
       ...(isEmpty
         ? causedBy(`${who} ${since}`, failure ?? nothingCovered)
-        : overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures)),
+        : describeOverdueWork(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures)),
     });
   }
   for (const row of streams) {
@@ -116,7 +116,7 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
         kind: "stream-not-backed-up",
         ...about,
         since: overdueSince(since, target.loseAtMostMs),
-        ...overdue(
+        ...describeOverdueWork(
           `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
           lastFailure(facts, row, since) ?? repositoryFailure ?? causeOf(about),
           failures,

@@ -17,7 +17,7 @@ export function outsideTargets(streams: readonly NamedStream[], targets: Targets
   return streams.filter((one) => !((hasAll || names.has(one.account)) && isCovered(one)));
 }
 
-export const namesOf = (streams: readonly NamedStream[]): string => shortNameList(streams.map(keyOf).sort());
+export const formatStreamNames = (streams: readonly NamedStream[]): string => shortNameList(streams.map(keyOf).sort());
 
 export const oneFileHint =
   "Use the same configuration file for all agents of a site, or a separate repository for each agent.";
@@ -34,7 +34,7 @@ export function uncoveredAlarms({ newest: { uncovered, targets } }: RepositoryFa
       account: null,
       stream: null,
       until: null,
-      text: `no agent is backing up ${namesOf(streams)}: the configuration on ${uncovered.content.host} differs from that of another agent for this site`,
+      text: `no agent is backing up ${formatStreamNames(streams)}: the configuration on ${uncovered.content.host} differs from that of another agent for this site`,
       hint: oneFileHint,
     },
   ];

@@ -4,7 +4,7 @@ import { ageOf } from "../../repository/snapshots/times.ts";
 import { expiryAdvice } from "../../repository/store/bucket-rules.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
-import { type Alarm, causedBy, overdue, overdueSince } from "./alarm.ts";
+import { type Alarm, causedBy, describeOverdueWork, overdueSince } from "./alarm.ts";
 import { unfinishedDrills, unfinishedFailure } from "./drill-attempts.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";
 import { findingAlarms } from "./finding-alarms.ts";
@@ -35,7 +35,7 @@ function verificationAlarms({ newest, failures, streams }: RepositoryFacts, now:
       kind: "no-verification",
       ...general,
       since: overdueSince(last, targets?.content.verifiedWithinMs),
-      ...overdue(
+      ...describeOverdueWork(
         `the repository has not been verified since ${timeText(last)}`,
         failures?.repository ?? failures?.verification,
         failures,
@@ -49,7 +49,7 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   const last = retention?.at ?? targets?.at ?? "";
   if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
   const text = `retention has not been applied since ${timeText(last)}, so the repository keeps growing`;
-  const words = overdue(text, failures?.repository ?? failures?.retention, failures);
+  const words = describeOverdueWork(text, failures?.repository ?? failures?.retention, failures);
   const since = overdueSince(last, targets?.content.retainedWithinMs);
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
 }
@@ -99,7 +99,7 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
         kind: "no-copy",
         ...general,
         since: overdueSince(doneAt ?? targets?.at, withinMs),
-        ...overdue(`off-site copy ${name} ${state}`, failure ?? failures?.repository, failures),
+        ...describeOverdueWork(`off-site copy ${name} ${state}`, failure ?? failures?.repository, failures),
       });
     }
     if (damaged.length > 0) {
@@ -166,7 +166,11 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       kind: "no-drill",
       ...general,
       since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),
-      ...overdue(`no restore drill of ${names} has succeeded in the last ${spanText(withinMs)}`, failure, failures),
+      ...describeOverdueWork(
+        `no restore drill of ${names} has succeeded in the last ${spanText(withinMs)}`,
+        failure,
+        failures,
+      ),
     });
     return alarms;
   }

@@ -14,7 +14,7 @@ import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { isNamed as hasName } from "../../source/select-streams.ts";
+import { matchesStreamName as hasName } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
@@ -95,7 +95,7 @@ async function findEntry(
   return one.entry;
 }
 
-/** `isNamed`: the last snapshot lists the stream. */
+/** `matchesStreamName`: the last snapshot lists the stream. */
 async function planOf(
   repository: Repository,
   entry: StreamEntry,

@@ -5,7 +5,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { lastBackups } from "../../repository/retention/retention-facts.ts";
 import { readSiteRecord, withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { shortCommaList } from "../../text/text.ts";
 import { expandAccountPattern } from "../overview/account-patterns.ts";
@@ -43,7 +43,7 @@ export async function resolveStreamNames(repository: Repository, typed: readonly
   const resolved = await Array.fromAsync(typed, async (name) => {
     if (keys.has(name)) return [name];
     const patterns = await withAccountKeys(repository, [name], entries);
-    const matches = entries.filter((entry) => patterns.some((pattern) => isNamed(entry, pattern))).map(keyOf);
+    const matches = entries.filter((entry) => patterns.some((pattern) => matchesStreamName(entry, pattern))).map(keyOf);
     if (matches.length === 0) {
       throw new RelightError("STREAM_NOT_FOUND", `no backups found for ${name}${didYouMean(name, entries)}`, {
         hint: hintWith`List the streams with: ${suggested`relight show latest`}`,

@@ -1,9 +1,9 @@
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
-import { type Remote, settingsOf } from "../../jetstream/accounts/server-settings.ts";
+import { getServerSettings, type Remote } from "../../jetstream/accounts/server-settings.ts";
 import { isLeaf, type SiteLeaf, type SiteServer, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { RecordedSite } from "../../repository/sites/site-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { addressOf, type KnownServer, type Link } from "./server-config.ts";
+import { formatHostPort, type KnownServer, type Link } from "./server-config.ts";
 
 type Entry = Pick<StreamEntry, "account" | "vanishedAt">;
 
@@ -19,7 +19,7 @@ export interface KnownServers {
 export function knownServers(site: RecordedSite, names: AccountNames, entries: readonly Entry[]): KnownServers {
   const deleted = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
   const seen = site.servers.flatMap((server): KnownServer | [] => {
-    const { host, port, leaf, system_account: system = site.systemAccount } = settingsOf(server);
+    const { host, port, leaf, system_account: system = site.systemAccount } = getServerSettings(server);
     const all = (leaf?.remotes ?? []).map((remote) => linkOf(site, names, remote));
     const links = all.filter(({ account }) => !deleted.has(account));
     if (links.length < all.length && links.every(({ account }) => account === system)) return [];
@@ -32,7 +32,7 @@ export function knownServers(site: RecordedSite, names: AccountNames, entries: r
 }
 
 function accountsInFile({ operators, accounts }: RecordedSite, server: SiteServer): readonly string[] | undefined {
-  const own = settingsOf(server);
+  const own = getServerSettings(server);
   if (own.operators) return undefined;
   if (own.system_account !== undefined) return own.accounts ?? [];
   // An older record does not say which server has an operator.
@@ -45,7 +45,7 @@ function accountsInFile({ operators, accounts }: RecordedSite, server: SiteServe
 /** A server tells the addresses of its hub without their scheme. */
 function linkOf({ servers }: RecordedSite, names: AccountNames, remote: Remote): Link {
   const { local_account: account = "$G", urls = [], tls_timeout, deny } = remote;
-  const hubs = servers.map(settingsOf);
+  const hubs = servers.map(getServerSettings);
   const isAt = (url: string, listener: { readonly port?: number } | undefined): boolean =>
     url.endsWith(`:${listener?.port}`);
   const schemeOf = (url: string): string => {
@@ -79,9 +79,9 @@ function unseenLeaves({ servers, accounts }: RecordedSite, entries: readonly Ent
 }
 
 function unseenServer(site: RecordedSite, names: AccountNames, name: string, own: readonly SiteLeaf[]): KnownServer {
-  const hubs = site.servers.map(settingsOf).filter(({ leaf }) => leaf?.port);
+  const hubs = site.servers.map(getServerSettings).filter(({ leaf }) => leaf?.port);
   const urls = hubs.map(({ leaf: { host = "", port = 0 } = {} }) => {
-    return `nats://${addressOf(["", "0.0.0.0", "::"].includes(host) ? "localhost" : host, port)}`;
+    return `nats://${formatHostPort(["", "0.0.0.0", "::"].includes(host) ? "localhost" : host, port)}`;
   });
   const { leaf: { tls_required, tls_verify = false } = {} } = hubs[0] ?? {};
   const ids = [...new Set(own.map(({ account }) => account))];

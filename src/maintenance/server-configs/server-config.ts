@@ -1,10 +1,10 @@
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import {
+  getServerSettings,
   type Listener,
   type Remote,
   type ServerSettings,
-  settingsOf,
 } from "../../jetstream/accounts/server-settings.ts";
 import type { SiteServer } from "../../jetstream/accounts/site.ts";
 import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
@@ -36,12 +36,14 @@ const authority = { ca_file: "tls/ca.pem" };
 
 /** A name as a part of a path or of a variable. */
 export const plainName = (name: string): string => name.replace(/[^\w-]/g, "_");
-export const addressOf = (host: string, port: number): string => `${host.includes(":") ? `[${host}]` : host}:${port}`;
+export const formatHostPort = (host: string, port: number): string =>
+  `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
 const unless = <Value>(usual: Value, value: Value | undefined): Value | undefined =>
   value === usual ? undefined : value;
 const duration = (ns: number | undefined): string | undefined => (ns ? `${ns / 1e9}s` : undefined);
-const listen = ({ host = "0.0.0.0", port }: Listener): string | undefined => (port ? addressOf(host, port) : undefined);
+const listen = ({ host = "0.0.0.0", port }: Listener): string | undefined =>
+  port ? formatHostPort(host, port) : undefined;
 
 /** The configuration of one server. It names files and variables for the secrets, which no server tells. */
 export class ServerConfig {
@@ -57,7 +59,7 @@ export class ServerConfig {
     this.#site = site;
     this.#names = names;
     this.#server = server;
-    this.#settings = settingsOf(server);
+    this.#settings = getServerSettings(server);
     this.conf = {
       ...this.#forClients(),
       jetstream: this.#jetStream(),

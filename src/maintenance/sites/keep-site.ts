@@ -5,7 +5,7 @@ import { currentServers, type KnownSite } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { withSites, writeSite } from "../../repository/sites/site-list.ts";
-import { claimOf, openQuestions, undecided } from "../../repository/sites/site-questions.ts";
+import { findSiteClaim, openQuestions, undecided } from "../../repository/sites/site-questions.ts";
 
 export interface KeptSite {
   /** "cluster east at 10.0.0.1:4222". */
@@ -26,7 +26,7 @@ export function keepSite(
 ): Promise<KeptSite> {
   return withSites(repository, async (sites) => {
     const site = siteNamed(sites, name);
-    const ownClaim = claimOf(sites, site);
+    const ownClaim = findSiteClaim(sites, site);
     if (ownClaim?.displacedAt) throw undecided(ownClaim, `keeping ${name}`);
     const questions = openQuestions(sites, site);
     const claims = questions.filter(({ asker }) => asker !== site);

@@ -13,7 +13,7 @@ import { listLog } from "../../repository/log/log-names.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { hasBackups, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
-import { claimOf } from "../../repository/sites/site-questions.ts";
+import { findSiteClaim } from "../../repository/sites/site-questions.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { SetAside } from "../../repository/store/set-aside.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -98,7 +98,7 @@ async function planMove(
   );
   const isThere = isStillThere(site, servers);
   const match = isThere ? undefined : await matcher?.judge(site);
-  const claim = holders.map((one) => claimOf(sites, one)).find((one) => one?.other === site);
+  const claim = holders.map((one) => findSiteClaim(sites, one)).find((one) => one?.other === site);
   const displacedAt = isThere ? undefined : (claim?.displacedAt ?? match?.displacedAt);
   // Only the answer to a claim sets anything aside, because the claim has said so and named the time.
   const asideFrom = isThere ? undefined : claim?.displacedAt;

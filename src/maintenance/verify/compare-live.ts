@@ -11,7 +11,7 @@ import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { isNamed } from "../../source/select-streams.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { timeText } from "../../text/text.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
@@ -60,7 +60,7 @@ export async function compareLive(
   const compareAccount = async ({ session, account }: NamedSession): Promise<AccountWork> => {
     const { streams, missing, offline } = await session.api.streams(inShard(account, shard));
     const isMeant = (stream: string): boolean =>
-      isInShard({ account, stream }, shard) && !exclude.some((name) => isNamed({ account, stream }, name));
+      isInShard({ account, stream }, shard) && !exclude.some((name) => matchesStreamName({ account, stream }, name));
     for (const stream of missing.filter(isMeant)) {
       const problems = [silentStream(stream, offline[stream]).message];
       settle({ stream: keyOf({ account, stream }), verdict: "unproven", problems });

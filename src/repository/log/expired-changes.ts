@@ -19,7 +19,7 @@ export function removeChanges({ changes, expired }: LogIndex, isRemoved: (change
 }
 
 /** Applies the tombstones of other objects. */
-export function withoutExpired(index: LogIndex, tombstones: readonly ExpiredChanges[]): LogIndex {
+export function withoutExpiredChanges(index: LogIndex, tombstones: readonly ExpiredChanges[]): LogIndex {
   const byStream = Map.groupBy(tombstones, keyOf);
   return removeChanges(index, (change) => {
     const time = timeOfChange(change);

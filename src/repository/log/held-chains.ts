@@ -1,6 +1,6 @@
 import { type Context, clockOf } from "../../system/context.ts";
 import type { Repository } from "../repository.ts";
-import { markOf } from "../snapshots/keyed-hash.ts";
+import { hashMessage } from "../snapshots/keyed-hash.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import { SegmentReader } from "../snapshots/segment-reader.ts";
 import type { Snapshot } from "../snapshots/snapshot.ts";
@@ -49,7 +49,7 @@ function byMessage(repository: Repository): Witness {
     let isSame = false;
     reader.read(await repository.readPiece(segment), (batch) => {
       const row = batch.rows.sequence.subarray(0, batch.count).indexOf(sequence);
-      isSame ||= row >= 0 && markOf(batch, row, repository.hash) === mark;
+      isSame ||= row >= 0 && hashMessage(batch, row, repository.hash) === mark;
     });
     return isSame;
   };

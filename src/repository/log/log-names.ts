@@ -56,7 +56,7 @@ const rangeName = ({ from, writer, first, last, until }: LogName): string =>
   `${logName(from, writer, first)}-${count(last)}-${stamp(until)}`;
 
 /** The writer and the number of an object that is not merged. Pure. */
-export const placeOf = (name: string): Pick<LogName, "writer" | "last"> =>
+export const parseLogPosition = (name: string): Pick<LogName, "writer" | "last"> =>
   parse({ name, bytes: 0, modified: new Date(0) });
 
 function parse(object: StoredObject): LogName {

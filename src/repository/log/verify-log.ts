@@ -6,7 +6,7 @@ import { isInShard, type Shard } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
 import { type ConfirmationNote, lastConfirmations } from "./confirmations.ts";
 import { latestStates } from "./latest-followed.ts";
-import { type LogName, listLog, logPrefix, placeOf } from "./log-names.ts";
+import { type LogName, listLog, logPrefix, parseLogPosition } from "./log-names.ts";
 import { loadChanges, readLog } from "./log-object.ts";
 
 /** A copy that is made rarely lacks what had expired in between, which is no damage. */
@@ -36,7 +36,7 @@ export async function logChecks(
     return changes.flatMap(({ segments }) => segments).reduce((sum, { messages }) => sum + messages, 0);
   };
   const checks = objects.map((object) => ({ object: object.name, check: () => check(object) }));
-  const cut = notes.filter(({ last }) => last !== undefined && !reaches(objects, placeOf(last)));
+  const cut = notes.filter(({ last }) => last !== undefined && !reaches(objects, parseLogPosition(last)));
   if (objects.length === 0 && cut.length === 0) return checks;
   if (holesIn(objects).length === 0)
     return [...checks, { object: logPrefix, check: () => checkLatest(repository, cut, shard) }];
@@ -45,7 +45,7 @@ export async function logChecks(
   return [...checks, ...holesIn(objects).filter(({ object }) => again.has(object))];
 }
 
-const reaches = (objects: readonly LogName[], { writer, last }: ReturnType<typeof placeOf>): boolean =>
+const reaches = (objects: readonly LogName[], { writer, last }: ReturnType<typeof parseLogPosition>): boolean =>
   objects.some((one) => one.writer === writer && one.last >= last);
 
 /**

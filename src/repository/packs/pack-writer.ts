@@ -29,7 +29,7 @@ interface FollowedPlace {
 export type FollowedScope = "account" | "accounts";
 
 /** Identifies a piece. */
-export const placeOf = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
+export const pieceLocationKey = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
 
 /** Sorts pieces into the order that a store reads fastest. */
 export const byPlace = (a: PiecePlace, b: PiecePlace): number =>

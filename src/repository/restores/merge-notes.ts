@@ -111,7 +111,7 @@ export const repairedMerges = (
  * Whether the server shows a repair that no backup has seen yet: the stream is open, and the merge has never deleted
  * it. Throws the store's errors.
  */
-export async function isRepaired(
+export async function isMergeRepaired(
   repository: Pick<Repository, "readRecord">,
   { saved, complete }: MergeNote,
   live: StreamInfo | undefined,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ComparedBackup, RestoreRecord } from "./restore-records.ts";
-import { hasExpired, restoredTails, tailOf } from "./restored-tails.ts";
+import { hasHistoryExpired, restoredTails, tailOf } from "./restored-tails.ts";
 
 const hourMs = 3_600_000;
 const tail = { firstSequence: 50, lastTime: "2026-12-18T00:00:00Z", expiresAt: "2026-12-18T02:00:00Z" };
@@ -39,8 +39,8 @@ describe("TL-4: the history of a tail", () => {
   });
 
   it("expires only when both the restored and the live max_age have passed", () => {
-    const isOver = (maxAgeHours: number, hours: number, one: Parameters<typeof hasExpired>[0] = tail) =>
-      hasExpired(one, maxAgeHours * hourMs * 1e6, Date.parse(tail.lastTime) + hours * hourMs);
+    const isOver = (maxAgeHours: number, hours: number, one: Parameters<typeof hasHistoryExpired>[0] = tail) =>
+      hasHistoryExpired(one, maxAgeHours * hourMs * 1e6, Date.parse(tail.lastTime) + hours * hourMs);
     assert.deepEqual([isOver(2, 1.9), isOver(2, 2.1), isOver(1, 1.9), isOver(3, 2.1)], [false, true, false, false]);
     assert.deepEqual([isOver(2, 2), isOver(3, 3), isOver(3, 3.1)], [false, false, true]);
     assert.equal(isOver(Number.POSITIVE_INFINITY, 99), false);

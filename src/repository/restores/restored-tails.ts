@@ -33,6 +33,6 @@ export const tailOf = (tails: readonly RestoredTail[] | undefined, backup: strin
  * Whether the server would have removed every message of the backup by now. A `max_age` that was lowered since may be an
  * accident, so it counts only as far as the restored one does. `maxAge`: the live one, in nanoseconds. Pure.
  */
-export function hasExpired({ lastTime, expiresAt }: TailOfBackup, maxAge: number, nowMs: number): boolean {
+export function hasHistoryExpired({ lastTime, expiresAt }: TailOfBackup, maxAge: number, nowMs: number): boolean {
   return expiresAt !== undefined && Math.max(Date.parse(expiresAt), Date.parse(lastTime) + maxAge / 1e6) < nowMs;
 }

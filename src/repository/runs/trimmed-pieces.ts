@@ -1,7 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { listTrimmedPacks, readTable } from "../packs/pack-objects.ts";
-import { type PiecePlace, placeOf } from "../packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
@@ -44,7 +44,7 @@ export function findTrimmedAway(
     const [wanted, vouched] = [new NeededPieces(read), new NeededPieces(read)];
     await inParallel(doubtful, concurrency, async (backup) => {
       const last = latest?.get(keyOf(backup))?.record;
-      if ("record" in backup && last && placeOf(last) === placeOf(backup.record)) return;
+      if ("record" in backup && last && pieceLocationKey(last) === pieceLocationKey(backup.record)) return;
       if (last) await vouched.addBackup(last);
       await ("record" in backup ? wanted.addBackup(backup.record) : wanted.addRecord(backup));
     });

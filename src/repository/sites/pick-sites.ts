@@ -9,7 +9,7 @@ import { currentServers, isUnseen, type KnownSite, serversOf } from "../known-si
 import type { Repository } from "../repository.ts";
 import { isSnapshotId } from "../snapshots/times.ts";
 import { hasBackups, readSites } from "./site-list.ts";
-import { claimOf } from "./site-questions.ts";
+import { findSiteClaim } from "./site-questions.ts";
 
 /** What says which site is meant, without a server. */
 export interface SiteChoice {
@@ -87,7 +87,7 @@ async function viewWith(repository: Repository, site: KnownSite, part: string): 
 
 /** Whether a command can mean a site that nobody has named. A claim takes `latest` from no site. Pure. */
 export const isInService = (site: KnownSite, known: readonly KnownSite[]): boolean =>
-  !site.ended && !site.isDormant && !claimOf(known, site);
+  !site.ended && !site.isDormant && !findSiteClaim(known, site);
 
 /** The one site that a choice means. Throws SITE_UNCLEAR, and what {@link pickSites} throws. */
 export async function pickSite(

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { ignoring, isRelightError } from "../../errors.ts";
-import { addressOf, type SeenServer } from "../../jetstream/seen-server.ts";
+import { normalizeServerAddress, type SeenServer } from "../../jetstream/seen-server.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { isSiteName, type KnownSite, type Stay } from "../known-site.ts";
@@ -159,5 +159,5 @@ const beginning = new Date(0).toISOString();
 /** A snapshot has the name of a cluster or a server. For a server without one, it has its id and where it listened. */
 function serverOf({ site: [first = "", listened] = [] }: Snapshot): SeenServer {
   if (listened === undefined) return { id: "", name: first, cluster: first, addresses: [] };
-  return { id: first, addresses: /^(?:0\.0\.0\.0|::):/.test(listened) ? [] : [addressOf(listened)] };
+  return { id: first, addresses: /^(?:0\.0\.0\.0|::):/.test(listened) ? [] : [normalizeServerAddress(listened)] };
 }

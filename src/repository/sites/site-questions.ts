@@ -32,7 +32,7 @@ export function openQuestions(sites: readonly KnownSite[], about?: Pick<KnownSit
 }
 
 /** The open claim that a site's servers make to another site. Pure. */
-export const claimOf = (sites: readonly KnownSite[], site: KnownSite): OpenQuestion | undefined =>
+export const findSiteClaim = (sites: readonly KnownSite[], site: KnownSite): OpenQuestion | undefined =>
   openQuestions(sites).find(({ kind, asker }) => kind === "claim" && asker.id === site.id);
 
 /**

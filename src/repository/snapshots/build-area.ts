@@ -32,7 +32,7 @@ export class BuildArea {
   build(rows: EntryRows, from: number, to: number): number {
     const before = this.#used;
     for (let row = from; row < to; ) {
-      this.#make(sizeOf(rows, row) + headBytes);
+      this.#make(entryRowBytes(rows, row) + headBytes);
       const area = { out: this.#at + this.#used, outEnd: this.#at + this.#capacity };
       const built = this.#kernels.buildEntries(rows, row, to, area);
       this.#used = built.next - this.#at;
@@ -69,7 +69,7 @@ export class BuildArea {
 }
 
 /** The size excludes the entry's header. */
-export const sizeOf = (
+export const entryRowBytes = (
   { nameLength, headerLength, payloadLength }: Pick<EntryRows, "nameLength" | "headerLength" | "payloadLength">,
   row: number,
 ): number => (nameLength[row] as number) + (headerLength[row] as number) + (payloadLength[row] as number);

@@ -38,7 +38,7 @@ export class KeyedHash {
 export const marked = 4;
 
 /** A keyed hash of one message, with its sequence and time. */
-export function markOf({ kernels, rows }: EntryBatch, row: number, hash: KeyedHash): string {
+export function hashMessage({ kernels, rows }: EntryBatch, row: number, hash: KeyedHash): string {
   const at = rows.offset[row] as number;
   const [name, headers, payload] = [rows.nameLength, rows.headerLength, rows.payloadLength].map(
     (column) => column[row] as number,
@@ -52,6 +52,6 @@ export function lastMarks(batch: EntryBatch, hash: KeyedHash): readonly MessageM
   const from = Math.max(0, batch.count - marked);
   return Array.from({ length: batch.count - from }, (_, index) => {
     const row = from + index;
-    return { sequence: batch.rows.sequence[row] as number, mark: markOf(batch, row, hash) };
+    return { sequence: batch.rows.sequence[row] as number, mark: hashMessage(batch, row, hash) };
   });
 }

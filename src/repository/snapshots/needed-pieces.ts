@@ -1,5 +1,5 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { type PiecePlace, placeOf } from "../packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
 import type { PackBytes } from "../packs/trimmed-pack.ts";
 import { isOutOfReach, isUnreadable } from "./latest-entries.ts";
 import { withSegments } from "./record-index.ts";
@@ -21,8 +21,8 @@ export class NeededPieces {
 
   /** Returns false if a part of the backup cannot be read, so that it may need any piece. Throws the store's errors. */
   addBackup(record: PiecePlace): Promise<boolean> {
-    const adding = this.#records.get(placeOf(record)) ?? this.#addStored(record).catch(falseIfUnreadable);
-    this.#records.set(placeOf(record), adding);
+    const adding = this.#records.get(pieceLocationKey(record)) ?? this.#addStored(record).catch(falseIfUnreadable);
+    this.#records.set(pieceLocationKey(record), adding);
     return adding;
   }
 
@@ -63,7 +63,7 @@ export class NeededPieces {
   }
 }
 
-const sliceKey = ({ page, from, count }: PageSlice): string => `${page.map(placeOf).join()} ${from} ${count}`;
+const sliceKey = ({ page, from, count }: PageSlice): string => `${page.map(pieceLocationKey).join()} ${from} ${count}`;
 
 function falseIfUnreadable(error: unknown): false {
   if (!isUnreadable(error) && !isOutOfReach(error)) throw error;

@@ -1,4 +1,4 @@
-import { placeOf } from "../packs/pack-writer.ts";
+import { pieceLocationKey } from "../packs/pack-writer.ts";
 import type { IndexPage, Segment } from "./stream-record.ts";
 
 /** Consecutive segments of a record, and where they are listed: in the record, in a new page, or in a stored one. */
@@ -43,11 +43,11 @@ function partsIn(segments: readonly Segment[], pages: readonly IndexPage[]): rea
     pages
       // If several pages have a segment, the longest one counts.
       .toSorted((a, b) => a.segments.length - b.segments.length)
-      .flatMap((page) => page.segments.map((segment, from) => [placeOf(segment), { page, from }] as const)),
+      .flatMap((page) => page.segments.map((segment, from) => [pieceLocationKey(segment), { page, from }] as const)),
   );
   const parts: (IndexPart & { readonly segments: Segment[] })[] = [];
   for (const segment of segments) {
-    const at = listed.get(placeOf(segment));
+    const at = listed.get(pieceLocationKey(segment));
     const open = parts.at(-1);
     const isNext =
       open?.kind === "slice" ? open.page === at?.page && open.from + open.segments.length === at.from : !at;

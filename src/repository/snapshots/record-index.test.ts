@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { type PiecePlace, placeOf } from "../packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
 import type { PieceWriter } from "./catalogue.ts";
 import { storeRecord, withSegments } from "./record-index.ts";
 import { decodeRecord, isSlice, type Segment, type StreamRecord } from "./stream-record.ts";
@@ -17,7 +17,7 @@ class Records {
     finish: async () => {},
     add: async (content) => {
       const place = { pack: `index-${this.#made++}`, offset: 0, length: content.length };
-      this.#pieces.set(placeOf(place), content);
+      this.#pieces.set(pieceLocationKey(place), content);
       this.written += content.length;
       return place;
     },
@@ -33,10 +33,10 @@ class Records {
     const { record, packs } = await storeRecord(writers, { ...this.last, segments }, addedBytes);
     const named = new Set([record.pack, ...packs]);
     const read = async (place: PiecePlace): Promise<Uint8Array> =>
-      (named.has(place.pack) && this.#pieces.get(placeOf(place))) || assert.fail(`${place.pack} is not named`);
+      (named.has(place.pack) && this.#pieces.get(pieceLocationKey(place))) || assert.fail(`${place.pack} is not named`);
     const stored = decodeRecord(await read(record));
     this.last = await withSegments(stored, read);
-    assert.equal(this.last.segments.map(placeOf).join(), segments.map(placeOf).join());
+    assert.equal(this.last.segments.map(pieceLocationKey).join(), segments.map(pieceLocationKey).join());
     assert.ok(segments.every(({ pack }) => named.has(pack)));
     return stored.listed.filter(isSlice).length;
   }

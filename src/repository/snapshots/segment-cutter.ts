@@ -1,7 +1,7 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { BuildArea, sizeOf } from "./build-area.ts";
+import { BuildArea, entryRowBytes } from "./build-area.ts";
 import { type KeyedHash, lastMarks, marked } from "./keyed-hash.ts";
 import { OutlineBuilder } from "./segment-outline.ts";
 import type { MessageMark, Segment } from "./stream-record.ts";
@@ -60,7 +60,7 @@ export class SegmentCutter {
       let bytes = this.#bytes;
       let cut = false;
       while (to < count && !cut) {
-        const size = sizeOf(columns, to);
+        const size = entryRowBytes(columns, to);
         bytes += size + headBytes;
         this.taken.append(sequence[to] as number);
         cut = bytes >= this.#leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= mostBytes);

@@ -13,7 +13,7 @@ export const countIn = ({ first, last }: Pick<Segment, "first" | "last">, sequen
   sequences.countUpTo(last) - sequences.countUpTo(first - 1);
 
 /** Those sequences. It takes time only for that part of the set. */
-export function sequencesIn(
+export function sequencesInSegment(
   { first, last }: Pick<Segment, "first" | "last">,
   sequences: SequenceRanges,
 ): SequenceRanges {

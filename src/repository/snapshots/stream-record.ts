@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
-import { type PiecePlace, placeOf } from "../packs/pack-writer.ts";
+import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -310,9 +310,9 @@ export const packsOfRecord = ({ segments, pages = [], before }: StreamRecord): r
 
 /** The packs to name when a stream pins an earlier record. The pins that `last` still has name their own. */
 export function packsToPin(earlier: StreamRecord, last: Pick<StreamRecord, "before">): readonly string[] {
-  const stillPinned = new Set(last.before.map(({ record }) => placeOf(record)));
+  const stillPinned = new Set(last.before.map(({ record }) => pieceLocationKey(record)));
   return packsOfRecord({
     ...earlier,
-    before: earlier.before.filter(({ record }) => !stillPinned.has(placeOf(record))),
+    before: earlier.before.filter(({ record }) => !stillPinned.has(pieceLocationKey(record))),
   });
 }

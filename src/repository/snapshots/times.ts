@@ -1,4 +1,4 @@
-import { beginsWithDate, readMoment } from "../../time/moment.ts";
+import { beginsWithDate, tryParseMoment } from "../../time/moment.ts";
 
 /** Clocks of different hosts may differ by this much before one of them counts as wrong. */
 const clockToleranceMs = 60_000;
@@ -20,7 +20,7 @@ export const isIdPart = (text: string): boolean => /^[0-9a-f.TZ-]+$/.test(text);
  */
 export function timeIn(text: string): Date | undefined {
   const isName = !beginsWithDate(text) && (isIdPart(text) || /^\w*[A-Z]\w*$/.test(text));
-  return isName ? undefined : readMoment(text)?.time;
+  return isName ? undefined : tryParseMoment(text)?.time;
 }
 
 /** Whether a person's choice of a snapshot is an id or a part of one, and neither "latest" nor a time. */

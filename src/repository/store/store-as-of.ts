@@ -4,7 +4,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { currentDate } from "../../system/context.ts";
 import { timeText } from "../../text/text.ts";
 import { type ObjectVersion, objectMissing, type Store } from "./store.ts";
-import { folderOf, originalOf } from "./versions.ts";
+import { findOriginalVersion, folderOf } from "./versions.ts";
 
 /**
  * A store as it was at `time`, by its own clock. It refuses every change. Its reads throw USAGE if the place keeps no
@@ -22,7 +22,7 @@ export function storeAsOf(store: Store, time: Date): Store {
     const found = await history?.list(folder, (versions) => {
       // Stores tell whole seconds. What was deleted within this one still counts.
       const earlier = versions.filter(({ modified, isDeletion }) => (isDeletion ? modified < time : modified <= time));
-      const original = originalOf(earlier);
+      const original = findOriginalVersion(earlier);
       return original ? [original] : [];
     });
     if (found === undefined) throw keepsNone();

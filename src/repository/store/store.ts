@@ -166,14 +166,14 @@ export const objectArchived = ({ address }: Pick<Store, "address">, name: string
 const systemCode = ({ cause }: RelightError): string => (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
 
 /** Whether the store declines to give an object out. That says nothing about its content, so it is no damage. */
-export function isRefusal(error: unknown): error is RelightError {
+export function isStoreRefusal(error: unknown): error is RelightError {
   if (isRelightError(error, "FILE_SYSTEM")) return ["EACCES", "EPERM"].includes(systemCode(error));
   return isRelightError(error, "STORE_DENIED", "OBJECT_ARCHIVED");
 }
 
 /** Whether the store works, but does not let this user have the object. A retry would not help. */
 export const isWithheld = (error: unknown): error is RelightError =>
-  isRefusal(error) || (isRelightError(error, "FILE_SYSTEM") && ["ENOTDIR", "EIO"].includes(systemCode(error)));
+  isStoreRefusal(error) || (isRelightError(error, "FILE_SYSTEM") && ["ENOTDIR", "EIO"].includes(systemCode(error)));
 
 /** Resolves when the rate limit allows this many more bytes. */
 export type Pace = (bytes: number) => Promise<void>;

@@ -13,7 +13,7 @@ export const isWrittenOnce = (name: string): boolean => !shared.test(withinSite(
  * Finds the version that Relight wrote, among those of one name, oldest first. Relight overwrites nothing, so that is the
  * first one, or a later one with the same content. Returns undefined if the object is deleted. Pure.
  */
-export function originalOf(versions: readonly ObjectVersion[]): ObjectVersion | undefined {
+export function findOriginalVersion(versions: readonly ObjectVersion[]): ObjectVersion | undefined {
   const last = versions.at(-1);
   if (last === undefined || last.isDeletion) return undefined;
   if (!isWrittenOnce(last.name)) return last;
@@ -41,7 +41,7 @@ export async function withOriginals(
   if (history === undefined) return objects;
   const originals = new Map<string, OriginalObject>();
   const ifOverwritten: PickVersions = (versions) => {
-    const [original, last] = [originalOf(versions), versions.at(-1)];
+    const [original, last] = [findOriginalVersion(versions), versions.at(-1)];
     return original && last && original !== last ? [original, last] : [];
   };
   for (const folder of new Set(objects.flatMap(({ name }) => (isWrittenOnce(name) ? folderOf(name) : [])))) {

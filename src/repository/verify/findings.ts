@@ -2,7 +2,7 @@ import { asRelightError, type ErrorCode, isRelightError } from "../../errors.ts"
 import { countText } from "../../text/text.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { Repository } from "../repository.ts";
-import { isRefusal } from "../store/store.ts";
+import { isStoreRefusal } from "../store/store.ts";
 
 interface Users {
   /** Streams that need it: "APP/ORDERS". */
@@ -54,7 +54,7 @@ export interface Finding extends Omit<Damage, keyof Users> {
 export function toFinding(error: unknown, object: string): Finding {
   if (isRelightError(error, "WRONG_KEY")) throw error;
   const { code, message, hint } = asRelightError(error);
-  if (code === "STORE_FAILED" || isRefusal(error)) return { code, object, text: message, hint };
+  if (code === "STORE_FAILED" || isStoreRefusal(error)) return { code, object, text: message, hint };
   const text = error instanceof TypeError ? error.message : message.replace(object, "object");
   return { code: code === "INTERNAL" ? "REPOSITORY_DAMAGED" : code, object, text };
 }

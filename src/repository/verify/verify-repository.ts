@@ -7,7 +7,7 @@ import { groupDigits, timeText } from "../../text/text.ts";
 import { type DataSubset, isInSubset } from "../data-subset.ts";
 import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
-import { type PiecePlace, packPrefix, placeOf } from "../packs/pack-writer.ts";
+import { type PiecePlace, packPrefix, pieceLocationKey } from "../packs/pack-writer.ts";
 import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
@@ -198,7 +198,8 @@ async function readCatalogue(
     segments.set(pack, known);
     return known;
   };
-  const isNew = (place: PiecePlace): boolean => !visited.has(placeOf(place)) && Boolean(visited.add(placeOf(place)));
+  const isNew = (place: PiecePlace): boolean =>
+    !visited.has(pieceLocationKey(place)) && Boolean(visited.add(pieceLocationKey(place)));
   const checkPiece = async (place: PiecePlace): Promise<Uint8Array | undefined> =>
     (await repository.readPiece(place).catch((error) => report(toFinding(error, `packs/${place.pack}`)))) ?? undefined;
   const visit = async (place: PiecePlace): Promise<void> => {

@@ -20,7 +20,7 @@ import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
-import { findLed } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/find-led.ts";
 import { type Accident, inTimeOrder, isLaterLimit, toldAccident } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
@@ -207,7 +207,7 @@ async function findPossibleLoadFailure(
   session: Session,
   entry: StreamEntry,
 ): Promise<readonly Accident[]> {
-  if (await findLed(session, entry.stream)) return [];
+  if (await fetchLeaderInfo(session, entry.stream)) return [];
   const last = (await newestEntries(repository)).get(keyOf(entry)) ?? entry;
   const found = await (await Accidents.open(repository, session)).of(last);
   return found.filter(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad).map(toldAccident);

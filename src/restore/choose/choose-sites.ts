@@ -12,7 +12,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { pickSites, type SiteChoice, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
 import {
-  claimOf,
+  findSiteClaim,
   type OpenQuestion,
   openQuestions,
   questionHint,
@@ -92,7 +92,7 @@ export async function chooseSites(
   const open = same ? [same] : await pickSites(repository, choice, known);
   const going = await withStreams(
     repository,
-    open.filter((site) => !site.ended && (open.length === 1 || !claimOf(known, site))),
+    open.filter((site) => !site.ended && (open.length === 1 || !findSiteClaim(known, site))),
   );
   let [from] = (going.length > 0 ? going : open) as [KnownSite];
   if (from.version === 0 && from.stays.length === 0) return { repository: repository.ofSite(from), route: undefined };
@@ -121,7 +121,7 @@ export async function chooseSites(
   const questions = openQuestions(sites, from).filter(({ kind }) => kind === "claim");
   // A claimant's own backups are of its own servers only.
   const doubt = isAcross
-    ? claimOf(sites, to)
+    ? findSiteClaim(sites, to)
     : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
   const newer = isById ? undefined : await newerOfPredecessor(repository, sites, from);
   const newerSites = isById ? [] : await sitesNewerThan(repository, from, open);

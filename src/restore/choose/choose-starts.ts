@@ -11,8 +11,8 @@ import type { StartChoice, StreamStart } from "../../source/tail/stream-start.ts
 import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Choices } from "../plan/choices.ts";
-import { originsOf } from "../plan/copying-rules.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { readRecords } from "../plan/read-records.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 
@@ -35,7 +35,7 @@ export type CopyFinder = (origin: { readonly account: string; readonly stream: s
 export async function findCopies(repository: Repository, live: readonly StreamConfig[] = []): Promise<CopyFinder> {
   const states = Array.from((await latestEntries(repository)).values(), (entry) => ({ entry }));
   const namesIn = (config: StreamConfig, account?: string): (readonly [string, string])[] =>
-    originsOf(config).map(({ name, external }) => [
+    configuredOrigins(config).map(({ name, external }) => [
       external || account === undefined ? name : keyOf({ account, stream: name }),
       config.name,
     ]);
@@ -54,7 +54,7 @@ export async function chooseStarts(
   request: StartRequest,
 ): Promise<readonly StreamState[]> {
   const choose = async (own: readonly StreamState[]): Promise<readonly StreamState[]> =>
-    (await withStart(repository, own, request).catch(unlessCancelled)) ?? own;
+    (await withStart(repository, own, request).catch(ignoreUnlessCancelled)) ?? own;
   const byStream = Map.groupBy(states, ({ entry }) => keyOf(entry));
   return (await Array.fromAsync(readAhead([...byStream.values()], 8, choose))).flat();
 }

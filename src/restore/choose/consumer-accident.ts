@@ -1,4 +1,4 @@
-import { hasExpired } from "../../backup/loss/former-consumers.ts";
+import { hasConsumerExpired } from "../../backup/loss/former-consumers.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
@@ -20,7 +20,7 @@ export function consumerAccidents(
   former: readonly FormerConsumer[],
 ): readonly ConsumerAccident[] {
   return Array.from(
-    Map.groupBy(former.filter((one) => !hasExpired(one)).toReversed(), ({ name }) => name),
+    Map.groupBy(former.filter((one) => !hasConsumerExpired(one)).toReversed(), ({ name }) => name),
     ([consumer, own]) => {
       const [last, first] = [own[0], own.at(-1)] as [FormerConsumer, FormerConsumer];
       return {

@@ -3,7 +3,7 @@ import { lastLevelOf, type MassDeletion, nextLevel } from "../../backup/loss/key
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { placeOf } from "../../repository/packs/pack-writer.ts";
+import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
@@ -61,9 +61,9 @@ export async function backupsBetween(
   const found = new Map<string, StreamState>();
   for (const name of later.slice(0, count).filter((_, at) => (count - 1 - at) % step === 0)) {
     const entry = (await readUndamaged(repository, name))?.streams.find((one) => keyOf(one) === keyOf(start));
-    if (entry && entry.takenAt <= until) found.set(placeOf(entry.record), { entry });
+    if (entry && entry.takenAt <= until) found.set(pieceLocationKey(entry.record), { entry });
   }
-  found.delete(placeOf(start.record));
+  found.delete(pieceLocationKey(start.record));
   return [...found.values()];
 }
 

@@ -11,7 +11,7 @@ import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-
 import { readTargets, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
-  isRepaired,
+  isMergeRepaired,
   type MergeNote,
   type MergeReport,
   readMergeReports,
@@ -31,7 +31,7 @@ import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts
 import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
-import { findLed } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/find-led.ts";
 import { accident, type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
 import { accidentSinceBackup } from "./accident-since-backup.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
@@ -143,7 +143,7 @@ export class Accidents {
   async ofConsumers(
     last: StreamEntry,
   ): Promise<{ readonly loss: FoundAccident | undefined; readonly former: readonly FormerConsumer[] }> {
-    const info = await findLed(this.#search.session, last.stream);
+    const info = await fetchLeaderInfo(this.#search.session, last.stream);
     const loss = (await this.#withLoadFailures(await this.#of(last, info), info ? [] : [last])).find(changesSequences);
     const isReadable = info && loss?.kind !== "unfinished";
     const isContinued = !loss || loss.backup < last.takenAt;
@@ -162,7 +162,7 @@ export class Accidents {
   async inspect(
     last: StreamEntry,
   ): Promise<{ readonly accidents: readonly FoundAccident[]; readonly unproven?: UnprovenRemoval | undefined }> {
-    const info = await findLed(this.#search.session, last.stream);
+    const info = await fetchLeaderInfo(this.#search.session, last.stream);
     const found = await this.#withLoadFailures(await this.#of(last, info), info ? [] : [last]);
     const lowered = await limitAccident(this.#search, last, info);
     if (found.length > 0) {
@@ -216,7 +216,7 @@ export class Accidents {
     const losses = await this.stillOpen(last);
     const { config } = await this.#search.repository.readRecord(last.record);
     const isQueue = removesAcknowledged(config) && !isOffline;
-    const info = isQueue ? await findLed(this.#search.session, last.stream) : undefined;
+    const info = isQueue ? await fetchLeaderInfo(this.#search.session, last.stream) : undefined;
     const { purges, unproven } = await this.#checkQueue(last, info, bulkSearch);
     const [purge, earlierPurge] = withoutReported(purges, losses);
     const open = [...losses.toReversed(), ...(purge ? [purge] : [])].flatMap(({ states }) => states);
@@ -283,7 +283,7 @@ export class Accidents {
 
   async #of(last: StreamEntry, info: StreamInfo | undefined, followed?: Followed): Promise<FoundAccident[]> {
     const note = this.#unfinished.get(keyOf(last));
-    if (note && !(await isRepaired(this.#search.repository, note, info)))
+    if (note && !(await isMergeRepaired(this.#search.repository, note, info)))
       return [accident("unfinished", last, note.backups.map(stateOfNote))];
     // What a restore has left out may be too little for the states to show.
     const isLeftOut = info && openLosses(last, this.#search.since(last)).includes(last.takenAt);

@@ -1,4 +1,4 @@
-import { formerConsumers, isCreatedAgain, isOfApplication, sighting } from "../../backup/loss/former-consumers.ts";
+import { formerConsumers, isConsumerRecreated, isOfApplication, sighting } from "../../backup/loss/former-consumers.ts";
 import { findConsumersAhead } from "../../backup/repository/consumers-ahead.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -79,7 +79,7 @@ export async function withFollowedPosition(
     const isSame: boolean =
       found !== undefined &&
       Date.parse(found.consumer.created) < Date.parse(former.next?.created ?? former.foundAt) &&
-      !isCreatedAgain(best.consumer, found.consumer) &&
+      !isConsumerRecreated(best.consumer, found.consumer) &&
       found.consumer.delivered.stream_seq >= best.consumer.delivered.stream_seq;
     if (found && isSame) [best, low] = [found, middle];
     else high = middle;

@@ -3,7 +3,7 @@ import { hasRemovedMessages, limitsLowered, limitsToSetBack } from "../../backup
 import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitNames } from "../../jetstream/limit-of.ts";
-import { placeOf } from "../../repository/packs/pack-writer.ts";
+import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
@@ -81,7 +81,7 @@ async function backupsAfter(repository: Repository, start: StreamEntry, last: St
   const entries = new Map<string, StreamEntry>();
   for await (const { streams } of readableSnapshots(repository, names)) {
     const entry = streams.find((one) => keyOf(one) === keyOf(start) && one.takenAt > start.takenAt);
-    if (entry && entry.takenAt < last.takenAt) entries.set(placeOf(entry.record), entry);
+    if (entry && entry.takenAt < last.takenAt) entries.set(pieceLocationKey(entry.record), entry);
   }
   const sequencesOf = async ({ record }: StreamEntry) => (await repository.readRecord(record)).live;
   const between = [...entries.values()];

@@ -7,7 +7,13 @@ import { isOtherBranch, type StreamRecord } from "../../repository/snapshots/str
 import { statesAt } from "../../source/choose-state.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { ConsumerReading, CounterResult, QueueState, UnprovenReason } from "../merge/counter-rule.ts";
-import { checkCounters, liveQueueState, maxPayloadOf, provesPurge, toQueueState } from "../merge/queue-evidence.ts";
+import {
+  checkCounters,
+  liveQueueState,
+  provesPurge,
+  sessionMaxPayload,
+  toQueueState,
+} from "../merge/queue-evidence.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 import { accident, type FoundAccident } from "./accident.ts";
 import { lookAtLive } from "./accident-since-backup.ts";
@@ -131,7 +137,7 @@ async function checkSteps(
   const check = async (entry: StreamEntry, before: QueueState, next: Observation): Promise<Step> => {
     const after = next.queue;
     const fall = before.sequences.count - after.sequences.count;
-    const interval = { before, after, laterReadings: readingsAfter(following), maxPayload: maxPayloadOf(session) };
+    const interval = { before, after, laterReadings: readingsAfter(following), maxPayload: sessionMaxPayload(session) };
     const result = await checkCounters(interval, () => new RepositorySource(repository, { entry }));
     return { entry, result, isPurge: provesPurge(result, before), fall };
   };

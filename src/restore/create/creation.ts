@@ -22,7 +22,7 @@ import { isDeaf } from "../swap/block-publishers.ts";
 import { releaseOrigins } from "../swap/keep-at-origins.ts";
 import type { LiveStream } from "../swap/next-step.ts";
 import { Swap } from "../swap/swap.ts";
-import { planOutdated } from "../swap/swap-errors.ts";
+import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Sending, SwapContent, SwapOrder } from "../swap/swap-order.ts";
 import { noSafety } from "../swap/swap-safety.ts";
@@ -67,7 +67,7 @@ export async function createStream(
     entry: { config: given.plan.config, backups: [given.source] },
     live: undefined,
     content,
-    planAgain: () => Promise.reject(planOutdated(stream)),
+    planAgain: () => Promise.reject(outdatedSwapError(stream)),
   };
   try {
     const swapped = await new Swap(context, { session, sending: job.sending, ...noSafety }, order).run();

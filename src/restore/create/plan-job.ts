@@ -6,7 +6,7 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import type { StreamJournal } from "../journal/stream-journal.ts";
-import { withStream } from "../plan/account-limits.ts";
+import { withStreamUsage } from "../plan/account-limits.ts";
 import { type Elsewhere, withCopiesElsewhere } from "../plan/elsewhere.ts";
 import { liveCopies } from "../plan/live-copies.ts";
 import { withLiveContent } from "../plan/observe-live.ts";
@@ -14,7 +14,7 @@ import { restoreName } from "../plan/plan-config.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import { type VerifyOptions, verifyRestore } from "../plan/read-content.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { claimOf, shareQuota, sizeOf } from "../plan/share-quota.ts";
+import { archiveContentBytes, quotaClaim, shareQuota } from "../plan/share-quota.ts";
 import { leftoverOf, targetStreams } from "../plan/target-streams.ts";
 
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
@@ -60,7 +60,7 @@ export async function planJob(
   const { ordered, target: shared } = shareQuota(seen, described, ({ backup }) =>
     byName.has(options.as ?? backup.config.name)
       ? undefined
-      : claimOf({ config: backup.config, bytes: sizeOf(backup.facts) }, options),
+      : quotaClaim({ config: backup.config, bytes: archiveContentBytes(backup.facts) }, options),
   );
   let target: RestoreTarget = {
     ...shared,
@@ -103,7 +103,7 @@ export async function planJob(
       // One stream must not take the room of another that is deleted already.
       const bytes = facts.bytes ?? facts.decodedBytes;
       const replaced = byName.get(plan.stream) ?? leftoverOf(target, plan.config);
-      target = { ...target, account: withStream(target.account, plan.config, bytes, replaced) };
+      target = { ...target, account: withStreamUsage(target.account, plan.config, bytes, replaced) };
     } catch (error) {
       onFailure(source.stream || backup.config.name, error);
     }

@@ -16,9 +16,9 @@ import { overtakenNotes } from "../send/publish/recreate-consumers.ts";
 import type { RestoredOrigins } from "../send/restored-origins.ts";
 import { mayBeClosed } from "../swap/closed-config.ts";
 import { requireRestorable, requireWayBack } from "../swap/may-restore.ts";
-import { proveRoom } from "../swap/prove-room.ts";
+import { verifyCapacity } from "../swap/prove-room.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
-import { planOutdated } from "../swap/swap-errors.ts";
+import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Sending, SwapContent, SwapOrder, TakenStream } from "../swap/swap-order.ts";
 
@@ -66,7 +66,7 @@ export class Replacement implements SwapContent {
     const started = clockOf(context).now();
     const prepared = await withContentNow(session.api, given, context.signal);
     const live = await requireRestorable(session, prepared);
-    await proveRoom(context, job, live, roomForSwap(session.api.serverVersion, live, prepared.facts));
+    await verifyCapacity(context, job, live, roomForSwap(session.api.serverVersion, live, prepared.facts));
     const [saved] = await safety.saveAhead(context, [live], prepared.source.location);
     if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source, prepared);
     return new Replacement(context, job, prepared, live, started);
@@ -151,7 +151,7 @@ export class Replacement implements SwapContent {
       mayGoUnblocked: true,
       planAgain: async (found, change) => {
         // An open stream is somebody else's work, and may have new messages.
-        if (change === "foreign" || (found && !holderOf(found).stage)) throw planOutdated(plan.stream);
+        if (change === "foreign" || (found && !holderOf(found).stage)) throw outdatedSwapError(plan.stream);
         return this.#order(found, true);
       },
     };

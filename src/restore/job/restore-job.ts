@@ -18,7 +18,7 @@ import { Connections } from "../send/connections.ts";
 import { withStoppedStreams } from "../send/full-disk.ts";
 import { type CopyPatience, checkExternalMirrors } from "./around/check-copies.ts";
 import { checkSendersSince } from "./around/check-sender.ts";
-import { checkSurroundings, noteSurroundings, type Surroundings } from "./around/surroundings.ts";
+import { checkDependents, type Dependents, recordDependents } from "./around/surroundings.ts";
 import { JobMeter } from "./job-meter.ts";
 import type { EndedStream, LossReview } from "./loss-review.ts";
 import { type LoggedStream, RestoreLog } from "./restore-log.ts";
@@ -187,26 +187,26 @@ export class RestoreJob implements AsyncDisposable {
   async #surroundingsOf(
     { stream, action }: RestorePlan,
     changed: ReadonlySet<string>,
-  ): Promise<Surroundings | undefined> {
+  ): Promise<Dependents | undefined> {
     if (this.choices.dryRun || (action !== "merge" && action !== "replace")) return undefined;
     const streams = await this.streamsNow();
     const { api } = this.session;
     const live =
       streams?.find(({ config }) => config.name === stream) ?? (await api.findStream(stream).catch(ignoring()));
     const others = streams?.filter(({ config }) => !changed.has(config.name));
-    return live && (await noteSurroundings(api, live, others));
+    return live && (await recordDependents(api, live, others));
   }
 
   /** An append that has stopped halfway has still published messages. */
-  async #withFaults(error: RelightError, plan: RestorePlan, before: Surroundings): Promise<RelightError> {
+  async #withFaults(error: RelightError, plan: RestorePlan, before: Dependents): Promise<RelightError> {
     const { api } = this.session;
     const info = await api.findStream(plan.stream).catch(ignoring());
     if (!info) return error;
-    const { faults } = await checkSurroundings(this.context, api, before, { plan, info, patience: this.#copyPatience });
+    const { faults } = await checkDependents(this.context, api, before, { plan, info, patience: this.#copyPatience });
     return withFaults(error, faults);
   }
 
-  async #checked(result: Restored, before: Surroundings | undefined, awaySince: string | undefined): Promise<Restored> {
+  async #checked(result: Restored, before: Dependents | undefined, awaySince: string | undefined): Promise<Restored> {
     if (!before && !awaySince) return result;
     const { context, session } = this;
     const { done } = result;
@@ -214,7 +214,7 @@ export class RestoreJob implements AsyncDisposable {
     const found = joinFindings([
       done.outcome,
       awaySince ? await checkSendersSince(context, session.api, done.info, Date.parse(awaySince)) : {},
-      before ? await checkSurroundings(context, session.api, before, after) : {},
+      before ? await checkDependents(context, session.api, before, after) : {},
       before ? await checkExternalMirrors(session.api, done.info, this.externalCopies) : {},
     ]);
     return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };

@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
-import { askedOn, expectEnds, judgeStream } from "../../source/judge-stream.ts";
+import { askedOn, evaluateStream, expectEnds } from "../../source/judge-stream.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { pause } from "../../system/until.ts";
@@ -175,7 +175,7 @@ async function isComplete(api: JetStreamApi, info: StreamInfo, line: StreamLine,
     // The name was free when the run began, so only the run can have put older messages there.
     storedBy: line.state === "creating" ? since : undefined,
   });
-  const verdict = await judgeStream(askedOn(api, info), expected).catch(() => "unproven");
+  const verdict = await evaluateStream(askedOn(api, info), expected).catch(() => "unproven");
   if (verdict !== "back" && verdict !== "unproven") return false;
   // A stream may have lost messages since an ended restore, which is a likely reason to run the command again.
   if (inherited) {

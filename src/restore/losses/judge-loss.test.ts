@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { givenUpByTime, judgeLoss } from "./judge-loss.ts";
+import { classifyLoss, givenUpByTime } from "./judge-loss.ts";
 
 describe("RP-85: a loss after a restore", () => {
   const whole = { isRead: true, isAfterChosenEnd: false, isPart: false };
 
   it("is over without a comparison only if its whole backup came back, or an earlier end was chosen", () => {
-    assert.equal(judgeLoss(whole), "back");
-    assert.equal(judgeLoss({ ...whole, isRead: false }), "compare");
-    assert.equal(judgeLoss({ ...whole, isPart: true }), "compare");
-    assert.equal(judgeLoss({ ...whole, isAfterChosenEnd: true }), "given-up");
-    assert.equal(judgeLoss({ ...whole, isAfterChosenEnd: true, isPart: true }), "compare");
-    assert.equal(judgeLoss({ isRead: false, isAfterChosenEnd: true, isPart: false }), "given-up");
-    assert.equal(judgeLoss({ isRead: false, isAfterChosenEnd: true, isPart: true }), "compare");
+    assert.equal(classifyLoss(whole), "back");
+    assert.equal(classifyLoss({ ...whole, isRead: false }), "compare");
+    assert.equal(classifyLoss({ ...whole, isPart: true }), "compare");
+    assert.equal(classifyLoss({ ...whole, isAfterChosenEnd: true }), "given-up");
+    assert.equal(classifyLoss({ ...whole, isAfterChosenEnd: true, isPart: true }), "compare");
+    assert.equal(classifyLoss({ isRead: false, isAfterChosenEnd: true, isPart: false }), "given-up");
+    assert.equal(classifyLoss({ isRead: false, isAfterChosenEnd: true, isPart: true }), "compare");
   });
 
   const losses = ["30", "20", "10"].map((backup) => ({ backup, isRead: false }));

@@ -15,7 +15,7 @@ export interface LossCase {
 export type LossVerdict = "back" | "given-up" | "compare";
 
 /** Pure. */
-export function judgeLoss({ isRead, isAfterChosenEnd, isPart }: LossCase): LossVerdict {
+export function classifyLoss({ isRead, isAfterChosenEnd, isPart }: LossCase): LossVerdict {
   if (isPart) return "compare";
   if (isAfterChosenEnd) return "given-up";
   return isRead ? "back" : "compare";

@@ -15,7 +15,7 @@ import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { type Comparison, countMissing } from "./count-missing.ts";
 import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
-import { givenUpByTime, judgeLoss } from "./judge-loss.ts";
+import { classifyLoss, givenUpByTime } from "./judge-loss.ts";
 import { leftHistory, lossOfHistory, startOf, withHistory } from "./left-history.ts";
 import { type JudgedLoss, type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
 
@@ -119,7 +119,7 @@ export class LossCheck implements LossReview {
     return await Array.fromAsync(cases, async (loss) => {
       const { isRead } = loss;
       const isAfterChosenEnd = givenUp.includes(loss.backup) || (isRead && (endTime ?? lastSequence) !== undefined);
-      const verdict = judgeLoss({ isRead, isAfterChosenEnd, isPart });
+      const verdict = classifyLoss({ isRead, isAfterChosenEnd, isPart });
       if (verdict !== "compare") return { ...loss, verdict };
       // A tail of an earlier moment leaves out the history of the last backup too.
       const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || isBackupOf(loss, sources[0] as BackupSource));

@@ -9,12 +9,12 @@ import type { StreamRestoreResult } from "../job/restore-result.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
 import { joinFindings, withFaults } from "../plan/fault.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
-import { proveRoom } from "../swap/prove-room.ts";
+import { verifyCapacity } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import { withdrawSwap } from "../swap/withdraw-swap.ts";
 import { appendMessages } from "./append/append-messages.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
-import { hasLimits } from "./append/live-room.ts";
+import { hasCapacityLimits } from "./append/live-room.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
 import { type LiveHistory, liveHistory } from "./live-history.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -26,7 +26,7 @@ export interface AppendShared extends SwapJob {
   readonly record: (info: StreamInfo) => Promise<readonly string[]>;
 }
 
-/** Does a merge by appending the lost messages to the live stream. Throws what `appendMessages` and `proveRoom` throw. */
+/** Does a merge by appending the lost messages to the live stream. Throws what `appendMessages` and `verifyCapacity` throw. */
 export async function appendToStream(
   job: RestoreJob,
   shared: AppendShared,
@@ -39,7 +39,7 @@ export async function appendToStream(
   const { info: seen, reported } = planned.live as LiveHistory;
   const clock = clockOf(context);
   const started = clock.now();
-  await proveRoom(context, shared, seen, { grows: append.bytes, stages: 0 });
+  await verifyCapacity(context, shared, seen, { grows: append.bytes, stages: 0 });
   const isHolding = planned.unfinished || reported.some(({ config }) => isMarked(config));
   const released = isHolding ? await withdrawSwap(context, session.api, shared.journal, seen.config) : {};
   const saved = await saveBeforeAppend(job, seen);
@@ -77,7 +77,7 @@ async function saveBeforeAppend(
   { session, context, options: { repository, tool } }: RestoreJob,
   { config }: StreamInfo,
 ): Promise<{ readonly snapshot?: string; readonly notes?: readonly string[] }> {
-  if (!repository || repository.store.asOf || !hasLimits(config)) return {};
+  if (!repository || repository.store.asOf || !hasCapacityLimits(config)) return {};
   try {
     const live = [await session.api.streamInfo(config.name)];
     const { id, entries } = await takeSafetySnapshot(repository, session, live, { tool, signal: context.signal });

@@ -5,7 +5,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { warningsOfMessages } from "../../source/merge/merge-histories.ts";
 import { type Choices, changesSettings } from "../plan/choices.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 import { copyName } from "../plan/live-copies.ts";
 import type { MergePlan, Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { copiesAhead, streamRefusal } from "./append/append-checks.ts";
@@ -41,7 +41,7 @@ function obstacleTo({ live, unfinished, moved }: PlannedMerge): Refusal | undefi
   if (!moved) return live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
   return {
     code: "append",
-    text: `${consumerNames(moved.moves)} would skip messages, because an append cannot rewind consumers`,
+    text: `${formatConsumerNames(moved.moves)} would skip messages, because an append cannot rewind consumers`,
     hint: `Omit ${Flag.append}.`,
   };
 }
@@ -71,7 +71,11 @@ export function appendCaseOf(
 }
 
 /** Turns a planned swap into the append, if there is one and nothing refuses it. Pure. */
-export function chooseWay(swap: PlannedMerge, append: PlannedAppend | undefined, { choices }: Choice): PlannedMerge {
+export function chooseMergeMethod(
+  swap: PlannedMerge,
+  append: PlannedAppend | undefined,
+  { choices }: Choice,
+): PlannedMerge {
   const { live, unfinished } = swap;
   const { plan } = swap.prepared;
   if (!live || swap.work !== "swap") return swap;

@@ -30,7 +30,11 @@ export interface LackingMessages {
 }
 
 /** Finds the messages that the stream lacks, and has not lost. Throws what reading throws. */
-export async function findLeftOut(context: Context, session: Session, given: LackingMessages): Promise<LeftOut[]> {
+export async function findOmittedMessages(
+  context: Context,
+  session: Session,
+  given: LackingMessages,
+): Promise<LeftOut[]> {
   const { older, lacking, alignment, live, appends } = given;
   const search = { older, lacking, fork: alignment.fork };
   const find = async (known: KnownAppends | undefined): Promise<SequenceRanges> =>

@@ -8,7 +8,7 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 import type { Fault, Findings } from "../plan/fault.ts";
 import { awaitReplicas } from "../send/scale-up.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
@@ -18,7 +18,7 @@ import type { PlannedMerge } from "./planned-merge.ts";
  * Compares the consumers of a stream that a killed merge has restored, and may not have proven. Before 2.15, a consumer
  * that gets its replicas can elect an empty one. Call it before the hold ends. It changes nothing, and never throws.
  */
-export async function checkPositions(
+export async function checkLostPositions(
   context: Context,
   session: Session,
   planned: PlannedMerge,
@@ -41,7 +41,7 @@ export async function checkPositions(
   const unknown = electing.filter((one) => !reset.some(({ name }) => name === one.name) && !isKnown(one));
   const faults = reset.map(({ name }) => lostPosition(name, config.name, sent?.get(name)?.ackFloor.stream));
   const why = "a restore can reset consumers on nats-server versions before 2.15";
-  const note = `cannot determine whether ${consumerNames(unknown)} repeated or skipped messages after the interruption (${why})`;
+  const note = `cannot determine whether ${formatConsumerNames(unknown)} repeated or skipped messages after the interruption (${why})`;
   return { faults, notes: unknown.length > 0 ? [note] : [] };
 }
 

@@ -14,7 +14,7 @@ import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../sour
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { highestSeen } from "../plan/plan-copies.ts";
 import type { LiveHistory } from "./live-history.ts";
 import { highestBackedUp, openOrigin, type Relatives, twinsOf } from "./relatives.ts";
@@ -116,12 +116,13 @@ export class MergeSteps {
     if (relation === "continued") return undefined;
     if (live && step !== "last") {
       // An earlier merge has placed them already, and the copies have moved on since.
-      const placed = await align(newer, live).catch(unlessCancelled);
+      const placed = await align(newer, live).catch(ignoreUnlessCancelled);
       if (placed?.older.last) return placed.older.place(fork) - 1;
-      if ((await align(older, live).catch(unlessCancelled))?.relation === "continued") return undefined;
+      if ((await align(older, live).catch(ignoreUnlessCancelled))?.relation === "continued") return undefined;
       // If the restore gave new times, the renumbered messages are known only by their place behind the old ones.
       const behind = live.sequences.above(older.lastSequence);
-      const isMerged = async () => (await align(older, live, options).catch(unlessCancelled))?.relation === "continued";
+      const isMerged = async () =>
+        (await align(older, live, options).catch(ignoreUnlessCancelled))?.relation === "continued";
       if (options.mayHaveNewTimes && behind.count > 0 && (await isMerged()))
         return behind.first - 1 - (newer.sequences.above(fork - 1).first - fork);
     }

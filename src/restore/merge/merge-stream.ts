@@ -7,10 +7,10 @@ import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type ExecutedRestore, replicaNotes, restartNotes } from "../send/execute-restore.ts";
 import { Swap } from "../swap/swap.ts";
-import { planOutdated } from "../swap/swap-errors.ts";
+import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
-import { hasLimits } from "./append/live-room.ts";
+import { hasCapacityLimits } from "./append/live-room.ts";
 import { lostPosition } from "./lost-positions.ts";
 import { MergedContent } from "./merged-content.ts";
 import { awaySince, type PlannedMerge } from "./planned-merge.ts";
@@ -53,7 +53,7 @@ export async function mergeStream(
     live: planned.live?.info,
     content,
     planAgain: async (_found, change) => {
-      if (planned.live && change === "foreign") throw planOutdated(planned.config.name);
+      if (planned.live && change === "foreign") throw outdatedSwapError(planned.config.name);
       const again = await planAgain(change);
       if (again.prepared.plan.action === "refuse") throw refusal(again.prepared);
       // Growth adds nothing to what the backups give.
@@ -122,7 +122,7 @@ function roomOf(planned: PlannedMerge, hasCopies: boolean): number | undefined {
 
 /** How many new messages the limits allow before they change what comes back. No live message may depend on a guess. */
 function messagesThatFit({ config, merge, merged }: PlannedMerge): number {
-  if (hasLimits(config) && followsLiveMessages(merge, merged)) return 0;
+  if (hasCapacityLimits(config) && followsLiveMessages(merge, merged)) return 0;
   const { messages, bytes } = merged.description.facts;
   const usual = Math.max(1, (bytes ?? 0) / Math.max(1, messages));
   return Math.max(0, Math.min(limitOf(config.max_msgs) - messages, (limitOf(config.max_bytes) - (bytes ?? 0)) / usual));

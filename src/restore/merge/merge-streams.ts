@@ -20,8 +20,8 @@ import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
 import { reservationPriority } from "../plan/share-quota.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { competesForStreams, leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
-import { proveRoom } from "../swap/prove-room.ts";
-import { planOutdated } from "../swap/swap-errors.ts";
+import { verifyCapacity } from "../swap/prove-room.ts";
+import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { releaseHeld } from "../swap/workers.ts";
@@ -270,7 +270,7 @@ export class StreamMerges implements Work {
     if (added === undefined) return;
     if (!append) await this.#shared.journal.withdraw(stream);
     const text = `stream "${added}" started receiving messages from "${stream}" after the plan was created; nothing was changed`;
-    throw new RelightError("PLAN_OUTDATED", text, { context: { stream }, hint: planOutdated(stream).hint });
+    throw new RelightError("PLAN_OUTDATED", text, { context: { stream }, hint: outdatedSwapError(stream).hint });
   }
 
   /** None of them is worth a test of its own, but together they may fill a server. */
@@ -281,7 +281,7 @@ export class StreamMerges implements Work {
     });
     for (const same of Map.groupBy(small, ({ info }) => info.config.storage).values()) {
       const grows = same.reduce((sum, { bytes }) => sum + bytes, 0);
-      if (same[0]) await proveRoom(this.#job.context, this.#shared, same[0].info, { grows, stages: 0 });
+      if (same[0]) await verifyCapacity(this.#job.context, this.#shared, same[0].info, { grows, stages: 0 });
     }
   }
 
@@ -289,7 +289,7 @@ export class StreamMerges implements Work {
   async #proveRoom({ live, merged, unfinished, work, prepared: { plan, target } }: PlannedMerge): Promise<void> {
     if (work !== "swap" || !live || unfinished || this.#related.isAway(plan.stream)) return;
     const room = roomForSwap(target.version, live.info, merged.description.facts);
-    await proveRoom(this.#job.context, this.#shared, live.info, room).catch(async (error: unknown) => {
+    await verifyCapacity(this.#job.context, this.#shared, live.info, room).catch(async (error: unknown) => {
       await this.#shared.journal.withdraw(plan.stream);
       throw room.stages > 0 || target.clustered ? withAppendOffer(error, plan) : error;
     });

@@ -10,7 +10,7 @@ import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 import { isOrdered } from "../plan/plan-consumers.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
 import { restoreSeconds } from "../plan/restore-seconds.ts";
@@ -192,7 +192,7 @@ export function mergeWarnings({
     ({ name, config: own }) => own.durable_name && !names.has(name) && !comingBack.has(name),
   );
   if (deleted.length > 0) {
-    warnings.push(`skipped ${consumerNames(deleted)} (deleted after the backup)`);
+    warnings.push(`skipped ${formatConsumerNames(deleted)} (deleted after the backup)`);
   }
   if (config.allow_msg_counter === true && live.sequences.count > 0) {
     warnings.push(
@@ -201,14 +201,16 @@ export function mergeWarnings({
   }
   const forgetting = live.consumers.filter((one) => startsAnew(one, config, version));
   if (forgetting.length > 0) {
-    warnings.push(`in-memory ${consumerNames(forgetting)} will restart from the position set by the deliver policy`);
+    warnings.push(
+      `in-memory ${formatConsumerNames(forgetting)} will restart from the position set by the deliver policy`,
+    );
   }
   const unbegun = live.consumers.filter(
     (one) => !one.state && one.config.deliver_policy === "last_per_subject" && !isOrdered(one),
   );
   if (unbegun.length > 0) {
     warnings.push(
-      `${consumerNames(unbegun)} (no deliveries yet) may restart from the last message per subject and skip earlier messages`,
+      `${formatConsumerNames(unbegun)} (no deliveries yet) may restart from the last message per subject and skip earlier messages`,
     );
   }
   if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));

@@ -11,11 +11,11 @@ import { verifyRestore } from "../plan/read-content.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { closedConfig } from "../swap/closed-config.ts";
-import { planOutdated } from "../swap/swap-errors.ts";
+import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { Sending, SwapContent, TakenStream } from "../swap/swap-order.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { noHistory } from "./live-history.ts";
-import { checkPositions } from "./lost-positions.ts";
+import { checkLostPositions } from "./lost-positions.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
@@ -86,7 +86,7 @@ export class MergedContent implements SwapContent {
   }
 
   checkConsumers(context: Context): Promise<Partial<Findings>> {
-    return checkPositions(context, this.#session, this.#planned);
+    return checkLostPositions(context, this.#session, this.#planned);
   }
 
   openConfig(): StreamConfig {
@@ -111,7 +111,7 @@ export class MergedContent implements SwapContent {
     if (!before) {
       // A mirror that was empty has begun to copy what its backup has.
       const hasBegun = info.config.mirror && merge.alignment.newer.last > 0 && history.sequences.count > 0;
-      if (hasBegun) throw planOutdated(info.config.name);
+      if (hasBegun) throw outdatedSwapError(info.config.name);
       return { history, merged: applyMerge(merge, history) };
     }
     // A mirror that was created meanwhile has only what its origin has.

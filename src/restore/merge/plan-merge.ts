@@ -11,10 +11,10 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import { keptForCopiesWarnings, queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { asTight, sizeOf } from "../plan/share-quota.ts";
+import { archiveContentBytes, asTight } from "../plan/share-quota.ts";
 import { withWorkers } from "../plan/workers-in-use.ts";
 import { planAppend } from "./append/plan-append.ts";
-import { appendCaseOf, chooseWay } from "./choose-way.ts";
+import { appendCaseOf, chooseMergeMethod } from "./choose-way.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, purgedUnseen, spanOf, summaryOf } from "./merge-summary.ts";
@@ -42,7 +42,7 @@ export async function planMerge(
     const choice = { choices: options, target, relatives: order.relatives, isBegun: facts.isAppendBegun };
     // An append has to read the lost messages themselves.
     const appendCase = appendCaseOf(swap, choice);
-    return chooseWay(swap, appendCase && (await planAppend(options, appendCase)), choice);
+    return chooseMergeMethod(swap, appendCase && (await planAppend(options, appendCase)), choice);
   };
   return await retry(options, patience, planOnce, isPassing);
 }
@@ -138,7 +138,7 @@ function withFindings(
     ...ofClients.workers,
     ...fullWarnings(
       plan.config,
-      { messages: content.messages, bytes: sizeOf(content) },
+      { messages: content.messages, bytes: archiveContentBytes(content) },
       followsLiveMessages(merge, merged),
     ),
     ...ofClients.controllers,

@@ -6,7 +6,7 @@ import type { Ground, RestoreJob, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
 import { withAddresses } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { findLed } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/find-led.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { executeKeys, impossibleKeys, keysRefusal, keysShortfall } from "./keys/execute-keys.ts";
 import { subjectsOfKeys } from "./keys/prepare-keys.ts";
@@ -78,7 +78,7 @@ async function liveBuckets(
     if ((await given?.journal.unfinished(name))?.saved.length) continue;
     const isSilent = target.missing.includes(name);
     const info = isSilent
-      ? await findLed(session, name).catch(() => undefined)
+      ? await fetchLeaderInfo(session, name).catch(() => undefined)
       : targetStreams(target).byName.get(name);
     if (info && bucketKind(info.config)) configs.set(name, info.config);
   }

@@ -44,7 +44,7 @@ export function liveQueueState(
 
 const defaultMaxPayload = 1024 * 1024;
 
-export const maxPayloadOf = ({ api }: Pick<Session, "api">): number =>
+export const sessionMaxPayload = ({ api }: Pick<Session, "api">): number =>
   api.connection.info?.max_payload ?? defaultMaxPayload;
 
 /** Whether the result proves more than the few deletions that applications make routinely. Pure. */

@@ -8,7 +8,7 @@ import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 import type { ConsumerCounters, QueueState } from "./counter-rule.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { checkCounters, liveQueueState, maxPayloadOf, provesPurge, toQueueState } from "./queue-evidence.ts";
+import { checkCounters, liveQueueState, provesPurge, sessionMaxPayload, toQueueState } from "./queue-evidence.ts";
 
 /**
  * Leaves out a queue's last backup if it follows the loss. The live queue continues that backup, so what it lacks of
@@ -57,7 +57,7 @@ export async function mayRerunJobs(
     before: { ...before, sequences: older.sequences, lastSequence: older.lastSequence },
     after: liveQueueState(live.info, live.sequences, live.reported),
     laterReadings: [{ consumers: await reportedConsumers(session, live.info), isAfterMessages: true }],
-    maxPayload: maxPayloadOf(session),
+    maxPayload: sessionMaxPayload(session),
   };
   const result = await checkCounters(interval, () => older.source);
   // Without consumers there is nothing to count, so the operator's choice of a backup decides.

@@ -22,12 +22,12 @@ import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
 import { workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
-import { findLed } from "../swap/find-led.ts";
-import { planOutdated } from "../swap/swap-errors.ts";
+import { fetchLeaderInfo } from "../swap/find-led.ts";
+import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
 import { type PlannedMoves, readMoves } from "./consumers/read-moves.ts";
 import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
-import { findLeftOut } from "./left-out.ts";
+import { findOmittedMessages } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mayRerunJobs, withoutBackupAfterLoss } from "./queue-merge.ts";
@@ -97,7 +97,7 @@ export async function readMerge(
 ): Promise<MergeFacts> {
   const { unfinished } = order;
   const stream = order.config.name;
-  const info = await findLed(session, stream, options);
+  const info = await fetchLeaderInfo(session, stream, options);
   const holder = holderOf(info);
   const { leftover } = holder;
   if (leftover && holder.stage !== "restored" && !unfinished) {
@@ -132,7 +132,7 @@ export async function readMerge(
     steps.find(older, newer, "last", {
       select: hasSaved ? undefined : options.cut?.select,
       leaveOut: (older, lacking, alignment) =>
-        findLeftOut(options, session, { older, lacking, alignment, live, appends, parts }),
+        findOmittedMessages(options, session, { older, lacking, alignment, live, appends, parts }),
       limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
       isRestored,
       mayHaveNewTimes: isPublished,
@@ -261,7 +261,7 @@ async function readOlder(
   const steps = new MergeSteps(session, { config, live, relatives, until, consumers, keepOrder, signal });
   // The undo of a consumer takes no message from a backup.
   const own = isAlone ? (saved[0] ?? live) : undefined;
-  if (isAlone && !own) throw planOutdated(config.name);
+  if (isAlone && !own) throw outdatedSwapError(config.name);
   const backedUp = own ?? ((await steps.mergeAll(backups)) as History);
   const { storage } = (live ?? saved.at(-1) ?? backedUp).description.config;
   const isPublished = storage === "memory" && !versionRules(version).memorySnapshots;

@@ -8,7 +8,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { SavedPlace } from "../journal/safety/saved-stream.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
-import { originsOf } from "../plan/copying-rules.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
 import { withCopiesElsewhere } from "../plan/elsewhere.ts";
 import { copyName, type LiveCopy, liveCopies } from "../plan/live-copies.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
@@ -16,7 +16,7 @@ import { originNames, restoreOrder } from "../plan/schedule.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { Swapped } from "../swap/swap.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
-import { takeCopyAway } from "../swap/take-away.ts";
+import { saveAndDeleteCopy } from "../swap/take-away.ts";
 import type { MergeRequest } from "./merge-stream.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { planMerge } from "./plan-merge.ts";
@@ -212,7 +212,7 @@ export class RelatedMerges {
   }
 
   #movedElsewhere(config: StreamConfig): [string, MergedOrigin][] {
-    return originsOf(config).flatMap((origin): [string, MergedOrigin][] => {
+    return configuredOrigins(config).flatMap((origin): [string, MergedOrigin][] => {
       const name = originInHeaders(origin);
       const renumbering = this.#options.elsewhere?.renumbered.get(name);
       return renumbering ? [[name, { renumbering, merged: undefined }]] : [];
@@ -253,7 +253,7 @@ export class RelatedMerges {
         live: planned.live?.info as StreamInfo,
         isContinued: planned.unfinished !== undefined,
       };
-      const away = await takeCopyAway(this.#options, this.#job, leaving);
+      const away = await saveAndDeleteCopy(this.#options, this.#job, leaving);
       member.unfinished = await this.#options.journal.unfinished(member.config.name);
       return away;
     })();

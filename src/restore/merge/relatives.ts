@@ -7,8 +7,8 @@ import type { Twin } from "../../source/merge/extend-by-twins.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { selected } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
-import { type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
-import { findLed } from "../swap/find-led.ts";
+import { ignoreUnlessCancelled, type LiveCopy } from "../plan/live-copies.ts";
+import { fetchLeaderInfo } from "../swap/find-led.ts";
 import { liveHistory } from "./live-history.ts";
 
 /** The streams that copy a stream which is merged, and those that it copies. */
@@ -37,8 +37,8 @@ export async function openOrigin(
 }
 
 async function openLive(session: Session, name: string, signal: AbortSignal | undefined): Promise<History | undefined> {
-  const info = await findLed(session, name).catch(unlessCancelled);
-  return info && (await liveHistory(session, info, signal).catch(unlessCancelled));
+  const info = await fetchLeaderInfo(session, name).catch(ignoreUnlessCancelled);
+  return info && (await liveHistory(session, info, signal).catch(ignoreUnlessCancelled));
 }
 
 /** The streams that may have what a backup lacks: the stream's mirrors, and the origin of a mirror. Pure. */
@@ -63,7 +63,7 @@ export function twinsOf(
     .map(({ config: { name }, source }) => ({
       stream: name,
       lastSequence: Number.MAX_SAFE_INTEGER,
-      open: () => openHistory(source, signal).catch(unlessCancelled),
+      open: () => openHistory(source, signal).catch(ignoreUnlessCancelled),
     }));
   const [origin, subjects] = [config.mirror, filtersOf(config)];
   if (!origin || origin.external || !subjects) return [...live, ...backedUp];
@@ -103,6 +103,6 @@ export async function highestBackedUp(
       ? (await source.describe(signal)).facts.streamLastSequence
       : await highestCopied(await openHistory(source, signal), stream, signal);
   // A damaged backup is reported when its own stream is planned.
-  const seen = await Array.fromAsync(backedUp, async (one) => (await seenBy(one).catch(unlessCancelled)) ?? 0);
+  const seen = await Array.fromAsync(backedUp, async (one) => (await seenBy(one).catch(ignoreUnlessCancelled)) ?? 0);
   return Math.max(0, ...seen);
 }

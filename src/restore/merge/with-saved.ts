@@ -1,4 +1,4 @@
-import { isLasting } from "../../jetstream/held-consumer.ts";
+import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import type { History } from "../../source/merge/history.ts";
 import { applyMerge, type MergeOptions, mergeHistories } from "../../source/merge/merge-histories.ts";
 import type { MergeSteps } from "./merge-steps.ts";
@@ -30,5 +30,5 @@ export async function withSaved(
 
 function lacksConsumerOf(older: History, newer: History): boolean {
   const names = new Set(newer.consumers.map(({ name }) => name));
-  return older.consumers.some(({ name, config }) => isLasting(config) && !names.has(name));
+  return older.consumers.some(({ name, config }) => isLongLivedConsumer(config) && !names.has(name));
 }

@@ -63,7 +63,7 @@ const freesPlace = (config: StreamConfig, tiers: boolean, replaced: Occupant | u
  * The account once a stream of this size is restored. What a replaced stream frees counts only for its successor, as
  * it may have to be put back. Pure.
  */
-export function withStream(
+export function withStreamUsage(
   account: AccountInfo,
   config: StreamConfig,
   bytes: number,

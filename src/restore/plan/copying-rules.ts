@@ -9,9 +9,10 @@ interface Transform {
 }
 
 /** The mirror or the sources. */
-export const originsOf = ({ mirror, sources }: StreamConfig): readonly StreamSource[] =>
+export const configuredOrigins = ({ mirror, sources }: StreamConfig): readonly StreamSource[] =>
   mirror ? [mirror] : (sources ?? []);
-const localOrigins = (config: StreamConfig): StreamSource[] => originsOf(config).filter(({ external }) => !external);
+const localOrigins = (config: StreamConfig): StreamSource[] =>
+  configuredOrigins(config).filter(({ external }) => !external);
 const transformsOf = (origin: StreamSource): readonly Transform[] => (origin.subject_transforms ?? []) as Transform[];
 const republishOf = ({ republish }: StreamConfig): Transform | undefined => (republish as Transform) ?? undefined;
 const overlapsAny = (subject: string, subjects: readonly string[] = []): boolean =>
@@ -19,11 +20,11 @@ const overlapsAny = (subject: string, subjects: readonly string[] = []): boolean
 
 /** Servers give a stream that has no other input its name as a subject. */
 const subjectsOf = (config: StreamConfig): readonly string[] =>
-  config.subjects?.length || originsOf(config).length > 0 ? (config.subjects ?? []) : [config.name];
+  config.subjects?.length || configuredOrigins(config).length > 0 ? (config.subjects ?? []) : [config.name];
 
 const mapsWith = (config: StreamConfig, call: RegExp): boolean =>
   [republishOf(config), config.subject_transform as Transform | undefined]
-    .concat(originsOf(config).flatMap(transformsOf))
+    .concat(configuredOrigins(config).flatMap(transformsOf))
     .some((transform) => call.test(transform?.dest ?? ""));
 
 /** How many wildcards of the source a token of a destination uses. */

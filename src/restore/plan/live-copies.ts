@@ -57,7 +57,7 @@ export async function copiesIn(
     return [{ ...common, kind: "mirror", source: mirror, seen: info.state.last_seq, isExact: true }];
   }
   const meant = (sources ?? []).filter(isMeant);
-  const positions = await sourcePositions(api, info, meant, signal).catch(unlessCancelled);
+  const positions = await sourcePositions(api, info, meant, signal).catch(ignoreUnlessCancelled);
   return meant.map((source) => {
     const position = positions?.get(sourceKey(source)) ?? { isExact: false };
     return { ...position, ...common, kind: "source", source, seen: position.last?.sequence ?? 0 };
@@ -73,7 +73,7 @@ export async function copiesNow(
   const now: LiveCopy[] = [];
   for (const own of Map.groupBy(copies, copyName).values()) {
     const [{ info: before, home = { api } }] = own as [LiveCopy];
-    const info = await home.api.findStream(before.config.name).catch(unlessCancelled);
+    const info = await home.api.findStream(before.config.name).catch(ignoreUnlessCancelled);
     if (!info || (info.created === before.created && info.state.last_seq === before.state.last_seq)) {
       now.push(...own.map((copy) => ({ ...copy, info: info ?? before })));
     } else {
@@ -85,7 +85,7 @@ export async function copiesNow(
 }
 
 /** For what a restore can do without: a missing permission or a silent stream must not stop it. */
-export function unlessCancelled(error: unknown): undefined {
+export function ignoreUnlessCancelled(error: unknown): undefined {
   if (!isRelightError(error) || error.code === "CANCELLED") throw error;
   return undefined;
 }

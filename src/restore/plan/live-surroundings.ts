@@ -31,7 +31,7 @@ export interface LiveSurroundings {
 const mqttRestart = "the MQTT servers must be restarted after the restore. Block device connections until then";
 
 /** Adds what becomes of the live messages and of the copies. `content`: what the backup gives the stream. Pure. */
-export function withSurroundings(
+export function withLiveImpact(
   plan: RestorePlan,
   {
     live,

@@ -3,7 +3,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { controllerWarnings } from "./controller-warnings.ts";
 import { liveContent } from "./live-content.ts";
-import { copiesNow, unlessCancelled } from "./live-copies.ts";
+import { copiesNow, ignoreUnlessCancelled } from "./live-copies.ts";
 import { isOrdered } from "./plan-consumers.ts";
 import { type PreparedRestore, withContent } from "./prepare-restore.ts";
 import { roomWarnings } from "./room-needed.ts";
@@ -16,9 +16,9 @@ export async function withLiveContent(
   existing: StreamInfo,
   signal?: AbortSignal,
 ): Promise<PreparedRestore> {
-  const content = await liveContent(api, existing, prepared, signal).catch(unlessCancelled);
+  const content = await liveContent(api, existing, prepared, signal).catch(ignoreUnlessCancelled);
   const { name } = existing.config;
-  const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(unlessCancelled) : undefined;
+  const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(ignoreUnlessCancelled) : undefined;
   const consumers = listed?.consumers ?? [];
   const workers = [
     ...(await workerWarnings(api, existing.config, consumers)),

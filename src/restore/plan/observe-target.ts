@@ -21,7 +21,7 @@ export async function observeTarget(
 ): Promise<RestoreTarget> {
   const listing = oneByOne ? askOneByOne(api) : api.streams();
   const [account, { streams, missing }] = await Promise.all([api.accountInfo(), listing]);
-  return { ...serverOf(api), account, streams, missing };
+  return { ...describeTargetServer(api), account, streams, missing };
 }
 
 /**
@@ -33,11 +33,11 @@ export async function observeAllowed(session: Session): Promise<RestoreTarget> {
     return await observeTarget(session);
   } catch (error) {
     if (!isRelightError(error, "PERMISSION_DENIED")) throw error;
-    return { ...serverOf(session.api), account: unlimitedAccount, streams: [], missing: [] };
+    return { ...describeTargetServer(session.api), account: unlimitedAccount, streams: [], missing: [] };
   }
 }
 
-export function serverOf(api: JetStreamApi): Pick<RestoreTarget, "version" | "clustered" | "maxPayload"> {
+export function describeTargetServer(api: JetStreamApi): Pick<RestoreTarget, "version" | "clustered" | "maxPayload"> {
   const { info } = api.connection;
   return {
     version: api.serverVersion,

@@ -3,7 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { limitRefusals, limitsFor, withStream } from "./account-limits.ts";
+import { limitRefusals, limitsFor, withStreamUsage } from "./account-limits.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
 
@@ -31,7 +31,7 @@ const mayMirror = (facts: ArchiveFacts, { version }: RestoreTarget): boolean =>
 
 /** Whether the account has room for the temporary file stream beside the restored one. */
 function hasRoomForFiles(facts: ArchiveFacts, config: StreamConfig, target: RestoreTarget): boolean {
-  const account = withStream(target.account, config, 0, targetStreams(target).byName.get(config.name));
+  const account = withStreamUsage(target.account, config, 0, targetStreams(target).byName.get(config.name));
   const files: StreamConfig = { name: config.name, storage: "file", num_replicas: 1 };
   const size = { decodedBytes: facts.bytes ?? facts.decodedBytes, consumers: [] };
   return limitRefusals(files, size, account, undefined, size.decodedBytes).length === 0;

@@ -7,7 +7,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "./account-limits.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
-import { consumerNames } from "./consumer-names.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { ConsumersPlan, RestoreTarget } from "./restore-plan.ts";
 
@@ -27,7 +27,7 @@ export function planConsumers(
   const ahead = consumersAhead(facts);
   if (ahead.length > 0) {
     warnings.push(
-      `${consumerNames(ahead)} ${ahead.length === 1 ? "was" : "were"} ahead of the backup and will resume after its last sequence number ` +
+      `${formatConsumerNames(ahead)} ${ahead.length === 1 ? "was" : "were"} ahead of the backup and will resume after its last sequence number ` +
         `(${facts.streamLastSequence})`,
     );
   }

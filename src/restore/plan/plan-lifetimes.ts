@@ -3,11 +3,11 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { held, isHeld, isKept, isMarked, withoutHold } from "../../jetstream/held-consumer.ts";
+import { held, isHeld, isKeptConsumer, isMarked, withoutHold } from "../../jetstream/held-consumer.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
-import { consumerNames } from "./consumer-names.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
 import { type CodedRemark, type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { RestoreSource } from "./restore-plan.ts";
 import { isShortLived, thresholdLimit } from "./workers-in-use.ts";
@@ -41,7 +41,7 @@ const keptLimit = (consumer: ConsumerFacts): number | undefined =>
 
 /** A swap keeps the threshold in the description too. The release would restore it from there. */
 function liftedFields({ config }: ConsumerFacts): ConsumerChange["fields"] {
-  if (!isKept(config)) return { inactive_threshold: null };
+  if (!isKeptConsumer(config)) return { inactive_threshold: null };
   const { description = null } = isHeld(config) ? held(config, 0) : withoutHold(config);
   return { inactive_threshold: null, description };
 }
@@ -90,7 +90,7 @@ export function planLifetimes(
   const ephemeral = awaited.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
   const byLimit = Map.groupBy(ephemeral, (one) => keptLimit(one) ?? ownIdleLimit(one, stream) ?? ephemeralNs);
   for (const [limit, alike] of byLimit) {
-    const [names, span] = [consumerNames(alike), spanText(limit / 1e6)];
+    const [names, span] = [formatConsumerNames(alike), spanText(limit / 1e6)];
     const text = `ephemeral ${names} will be deleted unless a client subscribes within ${span} of the restore`;
     warnings.push({ code: "ephemeral-consumer", text, detail: `${names} within ${span}` });
   }

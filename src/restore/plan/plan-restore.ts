@@ -7,7 +7,7 @@ import { holderOf } from "../../jetstream/holder.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
-import { consumerNames } from "./consumer-names.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
@@ -62,7 +62,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const added = restored.filter(({ name }) => source.unarchived?.includes(name));
   if (added.length > 0) {
     changes.push(
-      `${consumerNames(added)}: recreated from the manifest, so messages after the ack floor will be redelivered`,
+      `${formatConsumerNames(added)}: recreated from the manifest, so messages after the ack floor will be redelivered`,
     );
   }
   const change = merged([...consumers.change, ...lifetimes.change, ...copies.change]);

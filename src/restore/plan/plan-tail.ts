@@ -2,7 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { Amount, StreamStart, Tail, WholeReason } from "../../source/tail/stream-start.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
-import { consumerNames } from "./consumer-names.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
 import { restoreSeconds } from "./restore-seconds.ts";
 
 export interface TimedAmount extends Amount {
@@ -32,7 +32,7 @@ const noticeableBytes = 1024 * 1024;
 /** Pure. */
 export function tailWarnings({ reason, name, skipping = [], restored, history }: Tail): readonly string[] {
   const isHeldBack = reason === "consumer" && restored.bytes > history.bytes;
-  const skippers = consumerNames(skipping.map((one) => ({ name: one })));
+  const skippers = formatConsumerNames(skipping.map((one) => ({ name: one })));
   return [
     isHeldBack &&
       history.messages > 0 &&

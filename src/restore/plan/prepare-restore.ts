@@ -18,7 +18,7 @@ import { limitsFor } from "./account-limits.ts";
 import { raisedLimits } from "./choices.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
-import { type LiveSurroundings, withSurroundings } from "./live-surroundings.ts";
+import { type LiveSurroundings, withLiveImpact } from "./live-surroundings.ts";
 import { mqttGap } from "./mqtt-gap.ts";
 import { restoreName } from "./plan-config.ts";
 import { highestSeen } from "./plan-copies.ts";
@@ -148,7 +148,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
       ...planned.warnings,
     ],
   };
-  const plan = withAddresses(withSurroundings(told, basis, content), target.resolved?.get(told.stream));
+  const plan = withAddresses(withLiveImpact(told, basis, content), target.resolved?.get(told.stream));
   const first = { firstMaxBytes: firstMaxBytes(plan, facts, target, plan.action === "replace") };
   const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
   const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, ...first };
@@ -271,7 +271,7 @@ function estimate(basis: RestoreBasis): Content {
 }
 
 /** One of a plan's `changes`. Pure. */
-export const leftOutText = (count: number, all: number): string =>
+export const omittedMessagesText = (count: number, all: number): string =>
   `${groupDigits(count)} of ${groupDigits(all)} messages are excluded by the specified filters`;
 
 function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
@@ -279,7 +279,7 @@ function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content
   const [from, to, all] = [backup.config.name, edit.config.name, backup.facts.messages];
   return [
     ...(from === to ? [] : [`renamed from ${from} to ${to}`]),
-    ...(facts.messages < all ? [leftOutText(all - facts.messages, all)] : []),
+    ...(facts.messages < all ? [omittedMessagesText(all - facts.messages, all)] : []),
     ...(changes ?? edit.notes),
   ];
 }

@@ -8,7 +8,7 @@ import { AcknowledgedCounter } from "../../formats/archive/acknowledged-counter.
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { V2Evidence } from "../../formats/archive/v2-evidence.ts";
 import { consumerFacts, factsOfSequences, isoTime } from "../../formats/directory/archive-facts.ts";
-import { type EditedStream, stateOf } from "../../formats/edit/stream-editor.ts";
+import { type EditedStream, stateFromCounts } from "../../formats/edit/stream-editor.ts";
 import { Flag } from "../../hints/flag.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { drain, type ReadEditedOptions, readEdited } from "../../source/read-edited.ts";
@@ -104,7 +104,7 @@ export class ContentSurvey {
     const { report, kept, consumers } = edited;
     const { withTtl, expired } = this.#evidence.ages;
     const facts = {
-      ...factsOfSequences(kept, stateOf(edited.content), consumers.map(consumerFacts)),
+      ...factsOfSequences(kept, stateFromCounts(edited.content), consumers.map(consumerFacts)),
       firstTime: isoTime(report.firstTime),
       lastTime: isoTime(report.lastTime),
       // An entry of a v2 archive is so much smaller than a record of a file store.

@@ -1,12 +1,12 @@
 import type { ClusterInfo, ConsumerInfo, ReplicaInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { keepsUp } from "../../jetstream/keeps-up.ts";
-import { onceKnown } from "../../jetstream/once-known.ts";
+import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
+import { retryUntilFound } from "../../jetstream/once-known.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { pause, until } from "../../system/until.ts";
 import { nameList } from "../../text/text.ts";
-import { consumerNames } from "./consumer-names.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
 
 /** How long to wait for replicas, in ms. All streams of a run share it, so that hundreds of waits do not add up. */
 export interface WaitBudget {
@@ -40,9 +40,9 @@ export async function replicasBehind(
   // After a wait, check twice: a replica receives an entry shortly before it applies it.
   for (let [waited, right] = [false, 0]; ; waited = true) {
     const started = clock.monotonic();
-    const info = await onceKnown(api, () => api.streamInfo(stream), context);
+    const info = await retryUntilFound(api, () => api.streamInfo(stream), context);
     if ((info.cluster?.replicas ?? []).length === 0) return undefined;
-    const { consumers } = await onceKnown(api, () => api.consumers(stream), context);
+    const { consumers } = await retryUntilFound(api, () => api.consumers(stream), context);
     const { text, worthWaiting } = replicaLag(info, consumers);
     right = text === undefined ? right + 1 : 0;
     if (right > (waited ? 1 : 0)) return undefined;
@@ -67,7 +67,12 @@ export async function awaitQuorum(
 ): Promise<void> {
   // Publishers wait meanwhile, so the pauses are short.
   const patience = { withinMs: leftMs, everyMs: 10, longestPauseMs: 50 };
-  await until(uncancelled(context), patience, () => onceKnown(api, () => api.streamInfo(stream), context), hasQuorum);
+  await until(
+    uncancelled(context),
+    patience,
+    () => retryUntilFound(api, () => api.streamInfo(stream), context),
+    hasQuorum,
+  );
 }
 
 function hasQuorum({ cluster, config }: StreamInfo): boolean {
@@ -86,7 +91,7 @@ export function replicaLag(
   if (all.length === 0) return { text: undefined, worthWaiting: false };
   const parts: string[] = [];
   if (late.length > 0) parts.push(`the stream's replicas on ${nameList(late.map(({ name }) => name))}`);
-  if (lateConsumers.length > 0) parts.push(`the replicas of ${consumerNames(lateConsumers)}`);
+  if (lateConsumers.length > 0) parts.push(`the replicas of ${formatConsumerNames(lateConsumers)}`);
   return {
     text:
       `${parts.join(" and ")} are still catching up. Restored data may be lost if ${cluster?.leader ?? "the leader"} fails ` +
@@ -98,6 +103,6 @@ export function replicaLag(
 function followersBehind(cluster: ClusterInfo | null | undefined): readonly ReplicaInfo[] {
   return (cluster?.replicas ?? []).filter(
     ({ current, offline = false, active, lag = 0 }) =>
-      !keepsUp({ current, offline, activeMs: active > 0 ? active / 1e6 : null, lag }),
+      !isReplicaCaughtUp({ current, offline, activeMs: active > 0 ? active / 1e6 : null, lag }),
   );
 }

@@ -22,10 +22,10 @@ export interface SharedQuota<Item> {
 const archiveBytes = (bytes: number): number => Math.ceil(bytes * 1.02) + 32 * 1024;
 const reserveOf = ({ max_bytes = -1 }: StreamConfig): number => Math.max(0, max_bytes);
 
-export const sizeOf = (facts: ArchiveFacts): number => facts.bytes ?? facts.decodedBytes;
+export const archiveContentBytes = (facts: ArchiveFacts): number => facts.bytes ?? facts.decodedBytes;
 
 /** What a backup claims with these options. Pure. */
-export function claimOf(backup: Claim, { config = backup.config, as, replicas, storage }: RestoreOptions): Claim {
+export function quotaClaim(backup: Claim, { config = backup.config, as, replicas, storage }: RestoreOptions): Claim {
   const changed = { name: as ?? config.name, ...(replicas && { num_replicas: replicas }), ...(storage && { storage }) };
   return { config: { ...config, ...changed }, bytes: backup.bytes };
 }
@@ -102,6 +102,6 @@ export function maxBytesMeanwhile(
 ): number | undefined {
   if (!target.tight?.has(config.name) || reserveOf(config) === 0 || config.sealed === true) return undefined;
   if (!limitsFor(target.account, config).max_bytes_required) return -1;
-  const archive = archiveBytes(sizeOf(facts));
+  const archive = archiveBytes(archiveContentBytes(facts));
   return reserveOf(config) >= 2 * archive ? reserveOf(config) - archive : undefined;
 }

@@ -1,6 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Occupant } from "./account-limits.ts";
-import { originsOf } from "./copying-rules.ts";
+import { configuredOrigins } from "./copying-rules.ts";
 import type { RestoreTarget } from "./restore-plan.ts";
 
 interface StreamIndex {
@@ -33,7 +33,7 @@ export function reachingSubjects(
 ): { readonly subjects: readonly string[]; readonly absent: readonly string[] } {
   const reached = new Map<string, StreamConfig | undefined>([[config.name, config]]);
   for (const one of reached.values()) {
-    for (const { name, external } of one ? originsOf(one) : []) {
+    for (const { name, external } of one ? configuredOrigins(one) : []) {
       // A stream of another account or domain can have any subject.
       if (external) return { subjects: [">"], absent: [] };
       if (!reached.has(name)) reached.set(name, futureConfig(target, name));

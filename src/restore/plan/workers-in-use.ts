@@ -5,7 +5,7 @@ import { isHeld, withoutHold } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { currentDate } from "../../system/context.ts";
-import { consumerNames } from "./consumer-names.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
 import { isOrdered } from "./plan-consumers.ts";
 
 /** A worker that is busy with its last batch has no pull waiting. */
@@ -65,7 +65,7 @@ export async function workerWarnings(
   const stream = config.name;
   const names = withWorkers(consumers, currentDate().getTime());
   if (names.length === 0) return [];
-  const whose = `clients of ${consumerNames(names.map((name) => ({ name })))}`;
+  const whose = `clients of ${formatConsumerNames(names.map((name) => ({ name })))}`;
   const [first] = withWaitingPulls(consumers);
   // The server refuses an empty request.
   const mayUpdate =
@@ -81,7 +81,7 @@ export async function workerWarnings(
       ? `${whose} may pause for about a minute`
       : `${whose} may stall until they are restarted, because this user has no permission to update consumers`,
     ...(expiring.length > 0
-      ? [`the server may delete ${consumerNames(expiring)} before a client reconnects. ${limit}`]
+      ? [`the server may delete ${formatConsumerNames(expiring)} before a client reconnects. ${limit}`]
       : []),
   ];
 }

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { onceKnown } from "../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, type EventContext, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
@@ -129,10 +129,11 @@ async function transfer(
   const { plan } = prepared;
   const answered = clockOf(options).now();
   if (sent !== config) await scaleUp(session, prepared, config, uncancelled(options));
-  else if (pinned !== sent) await onceKnown(session.api, () => session.api.updateStream(config), uncancelled(options));
+  else if (pinned !== sent)
+    await retryUntilFound(session.api, () => session.api.updateStream(config), uncancelled(options));
   // The update that opens a closed stream does the same.
   if (plan.settleConfig && !prepared.closing)
-    await onceKnown(session.api, () => settleConfig(session, config), options);
+    await retryUntilFound(session.api, () => settleConfig(session, config), options);
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   if (!options.isSent) await resetToFloors(session.api, prepared, (one) => one.config.mem_storage === true);
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
@@ -148,7 +149,7 @@ async function transfer(
       ? await proveWorkQueue(options, session, prepared)
       : await proveWithConsumers(session, prepared, { recreate, late }, options);
   if (config !== given.plan.config) {
-    await onceKnown(session.api, () => setInterestRetention(session, prepared, options), options);
+    await retryUntilFound(session.api, () => setInterestRetention(session, prepared, options), options);
     proven = await proveRestored(session, prepared, options);
   }
   return withDeletions(withNotes(proven, notes), prepared, answered);

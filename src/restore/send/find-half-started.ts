@@ -1,6 +1,6 @@
 import { ignoring } from "../../errors.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
@@ -28,7 +28,7 @@ export async function findHalfStarted(
     stream,
     names,
     withinMs: timings.election.withinMs,
-    isReady: isLed,
+    isReady: isLeaderResponse,
   });
   const receiver = (await api.findStream(stream).catch(ignoring("TIMEOUT")))?.cluster?.leader;
   const isHalfStarted = async (name: string): Promise<boolean> => {
@@ -37,7 +37,7 @@ export async function findHalfStarted(
       const info = await api
         .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs: 500 })
         .catch(ignoring());
-      if (!info || !isLed(info)) return false;
+      if (!info || !isLeaderResponse(info)) return false;
       seemsSo = true;
       const { cluster } = info;
       return (

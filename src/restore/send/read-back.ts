@@ -3,11 +3,11 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { messagesInBudget } from "../../jetstream/capture/answer-budget.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { largestPossible, maxPayloadOf } from "../../jetstream/link-limit.ts";
-import { onceKnown } from "../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -34,7 +34,7 @@ export async function proveRestored(
   context: Context = {},
   recreate?: RecreateConsumers,
 ): Promise<ReadBack> {
-  const found = await onceKnown(session.api, () => readBack(uncancelled(context), session, prepared), context);
+  const found = await retryUntilFound(session.api, () => readBack(uncancelled(context), session, prepared), context);
   const { mismatches, consumers } = found.outcome;
   if (mismatches.length === 0) return found;
   const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
@@ -118,7 +118,7 @@ export async function awaitLeaders(
   names: readonly string[],
   context: Context = {},
 ): Promise<void> {
-  const wait = { stream, names: names.slice(-mostAsked), withinMs: listMs, isReady: isLed };
+  const wait = { stream, names: names.slice(-mostAsked), withinMs: listMs, isReady: isLeaderResponse };
   await awaitConsumers(uncancelled(context), api, wait);
 }
 

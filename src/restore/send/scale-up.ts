@@ -3,10 +3,10 @@ import { asRelightError, ignoring, isRelightError, RelightError } from "../../er
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { holderOf } from "../../jetstream/holder.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import { onceKnown } from "../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../jetstream/once-known.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -15,7 +15,7 @@ import { type Context, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
-import { originsOf } from "../plan/copying-rules.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
@@ -38,7 +38,7 @@ export function withOneReplica(
   // The new replicas of a queue wait 10 s for its consumers on 2.15. Older servers stop answering updates.
   if (removesAcknowledged(config)) return config;
   // Adding the replicas could stop a mirror or a source.
-  if (versionRules(version).scaleUpStopsCopies && originsOf(config).length > 0) return config;
+  if (versionRules(version).scaleUpStopsCopies && configuredOrigins(config).length > 0) return config;
   const single = { ...config, num_replicas: 1 };
   if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
   // After a kill, something must tell that the stream is incomplete.
@@ -132,7 +132,7 @@ async function requireReplicas(
 /** Whether the consumer's leader says that it has as many replicas as it should. Pure. */
 export function hasReplicas(info: Pick<ConsumerInfo, "cluster" | "config">, stream: StreamConfig): boolean {
   const wanted = Number(info.config.num_replicas) || (stream.num_replicas ?? 1);
-  return Boolean(info.cluster) && isLed(info) && 1 + (info.cluster?.replicas?.length ?? 0) >= wanted;
+  return Boolean(info.cluster) && isLeaderResponse(info) && 1 + (info.cluster?.replicas?.length ?? 0) >= wanted;
 }
 
 /** Updates a stream of so many bytes to more replicas, and waits for a quorum. Throws what the API throws. */
@@ -143,7 +143,7 @@ export async function addReplicas(
   context: Context = {},
 ): Promise<void> {
   const { api } = session;
-  await onceKnown(session.api, () => api.updateStream(config), context).catch(async (error: unknown) => {
+  await retryUntilFound(session.api, () => api.updateStream(config), context).catch(async (error: unknown) => {
     const info = isRelightError(error, "TIMEOUT") ? await api.findStream(config.name) : undefined;
     if (info?.config.num_replicas !== config.num_replicas) throw error;
   });

@@ -5,7 +5,7 @@ import type { ConsumerOutcome } from "../../source/backup-source.ts";
 import type { Fault } from "../plan/fault.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
-import { type ComparedConsumer, withPosition } from "./compare/compare-consumers.ts";
+import { type ComparedConsumer, toComparedConsumer } from "./compare/compare-consumers.ts";
 import { compareStream } from "./compare/compare-stream.ts";
 import { type Deviation, judgeDeviations } from "./compare/deviation.ts";
 
@@ -48,7 +48,7 @@ export function verifyRestored(
   const found = anew ? consumers.map((one) => effectivePosition(one, state.first_seq)) : consumers;
   const deviations = compareStream(
     { counters, consumers: wanted.map(archivedPosition) },
-    { info, consumers: found.map(withPosition) },
+    { info, consumers: found.map(toComparedConsumer) },
   );
   const byConsumer = Map.groupBy(deviations, ({ consumer }) => consumer);
   const judged = judgeDeviations(byConsumer.get(undefined) ?? [], { "removed-messages": "note" });

@@ -7,7 +7,7 @@ import { timings } from "../../jetstream/timings.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
 import { pause, until } from "../../system/until.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 
 /** How often to change the leader of a consumer. */
 const attempts = 4;
@@ -39,7 +39,7 @@ export async function wakeConsumers(
   }
   if (stuck.length === 0) return [];
   return [
-    `${consumerNames(stuck)} may not deliver pending messages until a new message is published or the leader changes. To force a leader change: ` +
+    `${formatConsumerNames(stuck)} may not deliver pending messages until a new message is published or the leader changes. To force a leader change: ` +
       shellCommand`nats consumer cluster step-down ${stream} CONSUMER`,
   ];
 }

@@ -1,7 +1,7 @@
 import type { Repository } from "../../repository/repository.ts";
-import { latestTime } from "../../source/latest-time.ts";
+import { findLatestTime } from "../../source/latest-time.ts";
 import type { Times } from "../journal/run-place.ts";
-import { originsOf } from "../plan/copying-rules.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
 import { OriginFinder } from "../target/find-origins.ts";
 import { type Chosen, dateOf, type RunRequest } from "./join-run.ts";
 import { type SiteBackup, selectSite, timeBeforeLoss } from "./select-site.ts";
@@ -27,7 +27,7 @@ export async function chooseSite(
   let times = given;
   if (isLatest && given.latestAt === undefined) {
     const lostAt = await timeBeforeLoss(repository);
-    const latestAt = await latestTime(repository, lostAt);
+    const latestAt = await findLatestTime(repository, lostAt);
     times = { ...given, lostAt: lostAt?.toISOString(), latestAt: latestAt?.toISOString() };
   }
   const moment = { snapshot, at: dateOf(times.at), latestAt: dateOf(times.latestAt) };
@@ -55,7 +55,7 @@ export async function shareSite(
     all.map(({ entry }) => entry),
   );
   const sized = await sizeStates(repository, all, (entry, config) =>
-    originsOf(config).flatMap((one) => finder.find(entry, one)),
+    configuredOrigins(config).flatMap((one) => finder.find(entry, one)),
   );
   const meant = new Set(states);
   const related = relatedGroups(sized).filter((group) => group.some(({ state }) => meant.has(state)));

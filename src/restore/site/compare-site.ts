@@ -14,7 +14,7 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { until } from "../../system/until.ts";
 import { shortNameList } from "../../text/text.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
@@ -87,7 +87,7 @@ export async function compareSite(
       }
     } catch (error) {
       run.options.signal?.throwIfAborted();
-      unlessCancelled(error);
+      ignoreUnlessCancelled(error);
       const text = `failed to compare the stream with its backup: ${asRelightError(error).message}`;
       differences.push(...[...open].map(({ stream }) => ({ about: stream.name, text })));
     }

@@ -4,7 +4,7 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { highestCopiedOfEach, lastCopied } from "../../source/merge/copied-again.ts";
 import { openHistory } from "../../source/merge/history.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import type { Link, SiteStream, SiteStreamsOptions } from "./site-streams.ts";
 
 /** The clocks of servers and stores may differ by so much. */
@@ -30,7 +30,7 @@ export async function continueAfterCopies(
       openHistory(sourceOf(copy.states[0] as StreamState), signal)
         .then((history) => highestCopiedOfEach(history, signal))
         // A damaged backup is reported when its own stream is restored.
-        .catch(unlessCancelled);
+        .catch(ignoreUnlessCancelled);
     read.set(copy, reading);
     return (await reading)?.get(originInHeaders(source)) ?? 0;
   };
@@ -62,7 +62,7 @@ export async function startAfterCopied(
     if (!copy.backup?.config.sources?.length || later.length > 0) return;
     const last = await openHistory(sourceOf(state), signal)
       .then((history) => lastCopied(history, signal))
-      .catch(unlessCancelled);
+      .catch(ignoreUnlessCancelled);
     const withStart = (source: StreamSource): StreamSource => {
       const seen = last?.get(sourceKey(source));
       // The position of a durable consumer is restored with the origin, and its source allows no opt_start_seq.

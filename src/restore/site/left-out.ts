@@ -31,7 +31,7 @@ interface Planned {
 const mostNamed = 20;
 
 /** What the old site had, and a plan does not bring back. */
-export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
+export function findSiteOmissions(run: SiteRun, planned: Planned): Finding[] {
   const { backup } = run.options;
   const { accountMap = [] } = run.choices;
   const { neverBackedUp = [], gone = [], superseded = [] } = backup;

@@ -1,4 +1,4 @@
-import { settingsOf } from "../../jetstream/accounts/server-settings.ts";
+import { getServerSettings } from "../../jetstream/accounts/server-settings.ts";
 import type { SiteServer } from "../../jetstream/accounts/site.ts";
 import { formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -20,16 +20,16 @@ function ofJetStream(name: string, field = name, text = groupDigits): Limit {
   return {
     name,
     text,
-    of: (one) => (one.jetstream ? unlessZero(settingsOf(one).jetstream?.limits?.[field]) : undefined),
+    of: (one) => (one.jetstream ? unlessZero(getServerSettings(one).jetstream?.limits?.[field]) : undefined),
   };
 }
 
 const limits: readonly Limit[] = [
-  { name: "max_payload", of: (one) => settingsOf(one).max_payload, text: formatBytes },
-  { name: "max_pending", of: (one) => settingsOf(one).max_pending, text: formatBytes },
-  { name: "max_control_line", of: (one) => settingsOf(one).max_control_line, text: formatBytes },
-  { name: "max_connections", of: (one) => unlessZero(settingsOf(one).max_connections), text: groupDigits },
-  { name: "max_subscriptions", of: (one) => unlessZero(settingsOf(one).max_subscriptions), text: groupDigits },
+  { name: "max_payload", of: (one) => getServerSettings(one).max_payload, text: formatBytes },
+  { name: "max_pending", of: (one) => getServerSettings(one).max_pending, text: formatBytes },
+  { name: "max_control_line", of: (one) => getServerSettings(one).max_control_line, text: formatBytes },
+  { name: "max_connections", of: (one) => unlessZero(getServerSettings(one).max_connections), text: groupDigits },
+  { name: "max_subscriptions", of: (one) => unlessZero(getServerSettings(one).max_subscriptions), text: groupDigits },
   { name: "max_file_store", of: ({ jetstream }) => jetstream?.maxStorage, text: formatBytes, isSpace: true },
   { name: "max_memory_store", of: ({ jetstream }) => jetstream?.maxMemory, text: formatBytes, isSpace: true },
   ofJetStream("max_ack_pending"),
@@ -57,7 +57,7 @@ export function loweredLimits(before: readonly SiteServer[], now: readonly SiteS
       if (isSpace && !(isRound(is) && isRound(was)) && is > was / 2) return [];
       return `${name} is ${text(is)}, but was ${Number.isFinite(was) ? text(was) : "unlimited"} on the original site`;
     });
-    const hasTls = (one: SiteServer): boolean => settingsOf(one).tls_required === true;
+    const hasTls = (one: SiteServer): boolean => getServerSettings(one).tls_required === true;
     if (old.length > 0 && old.every(hasTls) && !hasTls(server))
       texts.push("TLS is not required for clients, but was required on the original site");
     return texts.map((text) => ({ name: server.name, text }));

@@ -6,9 +6,9 @@ import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { safetyInRepository } from "../swap/swap-safety.ts";
-import { takeCopyAway } from "../swap/take-away.ts";
+import { saveAndDeleteCopy } from "../swap/take-away.ts";
 import { type ExternalCopy, readExternalCopies } from "../target/read-external-copies.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { Link, SiteStream } from "./site-streams.ts";
@@ -76,8 +76,8 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
     const run = this.#run;
     if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.choices.ifExists !== "merge") return;
     const take = async (): Promise<void> => {
-      const session = await this.#open(copy).catch(unlessCancelled);
-      const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
+      const session = await this.#open(copy).catch(ignoreUnlessCancelled);
+      const info = await session?.api.findStream(copy.stream).catch(ignoreUnlessCancelled);
       if (!session || !info) return;
       const follows = isRenumbered && Boolean(info.config.mirror);
       if (!follows && (await run.judge(session, copy, info)) === "back") return;
@@ -88,7 +88,7 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       const job = { ...(await safetyInRepository(session, repository.target, tool)), session, lock };
       const isContinued = (await job.journal.unfinished(copy.stream)) !== undefined;
       const entry = { config: withoutAside(info.config), backups: copy.states.map((state) => run.sourceOf(state)) };
-      const { deleted } = await takeCopyAway({ signal }, job, { entry, live: info, isContinued });
+      const { deleted } = await saveAndDeleteCopy({ signal }, job, { entry, live: info, isContinued });
       run.takenAway.set(copy, deleted[0] && placeFields(deleted[0].taken.saved.place).safetySnapshot);
     };
     const taking = (run.takingAway.get(copy) ?? Promise.resolve()).then(take, take);

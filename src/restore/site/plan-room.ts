@@ -88,7 +88,7 @@ export interface PlannedRoom {
  * Places the streams of one domain on its servers, the largest first. The servers choose by themselves later, so this
  * shows only that there is a way. Pure.
  */
-export function planRoom(domain: string | null, given: readonly Host[], demands: readonly Demand[]): PlannedRoom {
+export function planCapacity(domain: string | null, given: readonly Host[], demands: readonly Demand[]): PlannedRoom {
   const hosts = structuredClone(given);
   const total = (kind: "file" | "memory"): DomainRoom["file"] => ({
     needed: demands.reduce((sum, one) => sum + (kindOf(one) === kind ? sizeOf(one) * replicasOf(one) : 0), 0),

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { OriginFinder } from "../target/find-origins.ts";
-import { type Host, planRoom } from "./plan-room.ts";
-import { planSteps } from "./plan-steps.ts";
+import { type Host, planCapacity } from "./plan-room.ts";
+import { planSiteSteps } from "./plan-steps.ts";
 
 describe("the origin of a copy", () => {
   const jwtOf = (...imports: object[]): string =>
@@ -53,7 +53,7 @@ describe("the origin of a copy", () => {
 
 describe("the steps of a site", () => {
   const steps = (links: Record<string, string>, { first = "", isMerge = false } = {}): string[] =>
-    planSteps(
+    planSiteSteps(
       Object.entries(links).map(([key, origins]) => ({
         key,
         account: key.slice(0, 1),
@@ -95,7 +95,7 @@ describe("the room of a site", () => {
   const three = [host("1", ["SSD", "az:1"]), host("2", ["ssd", "az:1"]), host("3", ["az:2"])];
   const lacks = (hosts: readonly Host[], ...demands: [number, object][]): string[] => {
     const all = demands.map(([bytes, config], at) => ({ key: String(at), bytes, config: { name: "S", ...config } }));
-    return [...planRoom(null, hosts, all).refusals.values()].map(({ code }) => code);
+    return [...planCapacity(null, hosts, all).refusals.values()].map(({ code }) => code);
   };
 
   it("counts every replica, reservations, and each kind of storage", () => {

@@ -7,13 +7,13 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
-import { type Finding, findLeftOut } from "./left-out.ts";
+import { type Finding, findSiteOmissions } from "./left-out.ts";
 import { loweredLimits } from "./lowered-limits.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { withOtherOrigins } from "./other-origins.ts";
 import { planAccounts } from "./plan-accounts.ts";
-import { planRoom, readHosts } from "./plan-room.ts";
-import { planSteps } from "./plan-steps.ts";
+import { planCapacity, readHosts } from "./plan-room.ts";
+import { planSiteSteps } from "./plan-steps.ts";
 import { type PlannedWithDemand, planStreams, refusalOf } from "./plan-streams.ts";
 import { Resolvers } from "./resolvers.ts";
 import { type DomainRoom, isLackOfRoom, type PlannedAccount, type PlannedStream, type SitePlan } from "./site-plan.ts";
@@ -83,7 +83,7 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const work = planned
     .filter(({ action }) => action !== "refuse" && action !== "skip")
     .sort((a, b) => isUnseen(a) - isUnseen(b));
-  const steps = planSteps(
+  const steps = planSiteSteps(
     work.map(({ key, account, origins }) => {
       const one = streams.get(key) as SiteStream;
       const waits = one.origins.some(({ origin }) => origin.isMeant && !run.isOwn(origin));
@@ -94,7 +94,7 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const fits = !planned.some(({ refusals }) => refusals.some(isLackOfRoom));
   const warnings = loweredLimits(backup.record?.servers ?? [], survey.servers);
   const plan = { room, accounts, streams: planned, steps, fits, warnings };
-  return { plan, streams, map, survey, leftOut: findLeftOut(run, { plan, streams, map, crowdedOut }) };
+  return { plan, streams, map, survey, leftOut: findSiteOmissions(run, { plan, streams, map, crowdedOut }) };
 }
 
 /** Other streams have taken its subjects or its room, or its servers are gone. */
@@ -157,7 +157,7 @@ function withRoom(run: SiteRun, all: readonly PlannedWithDemand[]): { room: Doma
   for (const [domain, own] of Map.groupBy(all, ({ planned }) => splitIdentity(planned.account).domain)) {
     const hosts = run.hosts.filter((host) => host.domain === domain);
     if (hosts.length === 0 && !isDomainMissing(run, domain)) continue;
-    const placed = planRoom(
+    const placed = planCapacity(
       domain,
       hosts,
       own.flatMap(({ demand }) => demand ?? []),

@@ -20,7 +20,7 @@ interface Group {
  * stream comes before its origin. `keepsRelatives`: an origin and its copies in one account share a step, as a merge
  * needs it. Pure.
  */
-export function planSteps(streams: readonly Ordered[], keepsRelatives: boolean): SiteStep[] {
+export function planSiteSteps(streams: readonly Ordered[], keepsRelatives: boolean): SiteStep[] {
   const groups = new Map(streams.map((one): [string, Group] => [one.key, { streams: [one], priority: one.priority }]));
   const accountOf = (group: Group): string => group.streams[0]?.account ?? "";
   for (const { key, account, origins } of keepsRelatives ? streams : []) {

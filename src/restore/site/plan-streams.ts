@@ -8,14 +8,14 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { clockOf } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { type Decision, decideStream } from "../create/decide-stream.ts";
-import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
-import { serverOf } from "../plan/observe-target.ts";
+import { unlimitedAccount, withStreamUsage } from "../plan/account-limits.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
+import { describeTargetServer } from "../plan/observe-target.ts";
 import { checkCopying } from "../plan/plan-checks.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import { codedRemarks, withRemarkCodes } from "../plan/remarks.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { claimOf, shareQuota } from "../plan/share-quota.ts";
+import { quotaClaim, shareQuota } from "../plan/share-quota.ts";
 import { pinToHomeCluster, type ResolvedTarget } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
@@ -63,7 +63,7 @@ export async function planStreams(
   if (closed) return refuseAll(closed);
   await using opened = new ResourceStack();
   const empty = {
-    ...serverOf(new JetStreamApi(run.access.system)),
+    ...describeTargetServer(new JetStreamApi(run.access.system)),
     account: unlimitedAccount,
     streams: [],
     missing: [],
@@ -74,7 +74,7 @@ export async function planStreams(
     session = isLookedAt ? opened.use(await run.open(identity)) : undefined;
     if (session) seen = await run.observeSettled(session, identity, streams);
   } catch (error) {
-    unlessCancelled(error);
+    ignoreUnlessCancelled(error);
     // A leaf domain that has outlived its hub can be reached only after the push. An unseen one may still be connecting.
     if (!run.lacking.has(account.target) && run.hostsOf(identity).length > 0) return refuseAll(refusalOf(error));
     session = undefined;
@@ -87,7 +87,7 @@ export async function planStreams(
     coming: new Map(coming),
     account: (jwt && accountWith(jwt, seen.account)) || seen.account,
   };
-  const shared = shareQuota<SiteStream>(limited, streams, ({ backup }) => backup && claimOf(backup, run.choices));
+  const shared = shareQuota<SiteStream>(limited, streams, ({ backup }) => backup && quotaClaim(backup, run.choices));
   let { target } = shared;
   // A cluster may take long over what a killed run has left. The stream's step decides again.
   const unlessUnsettled = (error: unknown): Decision => {
@@ -113,9 +113,10 @@ export async function planStreams(
       const { planned, demand } = await planStream(run, one, decision, target);
       all.set(one, { planned, demand });
       const existing = targetStreams(seen).byName.get(one.stream);
-      if (demand) target = { ...target, account: withStream(target.account, demand.config, demand.bytes, existing) };
+      if (demand)
+        target = { ...target, account: withStreamUsage(target.account, demand.config, demand.bytes, existing) };
     } catch (error) {
-      unlessCancelled(error);
+      ignoreUnlessCancelled(error);
       all.set(one, refused(one, refusalOf(error)));
     }
   }
@@ -131,7 +132,7 @@ async function findNotLoaded(
   const standalone = run.hostsOf(identity).find(({ isClustered }) => !isClustered);
   if (!standalone) return undefined;
   const { account } = splitIdentity(identity);
-  const failures = await askLoadFailures(run.link, standalone.id, account, names).catch(unlessCancelled);
+  const failures = await askLoadFailures(run.link, standalone.id, account, names).catch(ignoreUnlessCancelled);
   return failures && { ...failures, location: { server: standalone.name, account } };
 }
 
@@ -174,7 +175,7 @@ async function planStream(
   const starts = (one.states[0]?.config?.sources ?? []).filter(
     (source) => !one.backup?.config.sources?.includes(source),
   );
-  const warnings = [...warningsOf(plan), ...resolved.warnings, ...(starts.length > 0 ? [startsText] : [])];
+  const warnings = [...streamPlanWarnings(plan), ...resolved.warnings, ...(starts.length > 0 ? [startsText] : [])];
   const told = {
     changes: [...changes, ...plan.changes],
     warnings,
@@ -224,7 +225,7 @@ function resolveInSite(
 }
 
 /** That a copy continues needs no warning here: the comparison waits for it. Pure. */
-export function warningsOf({ config, warnings }: RestorePlan): string[] {
+export function streamPlanWarnings({ config, warnings }: RestorePlan): string[] {
   const plain = checkCopying(config, "it is restored");
   return warnings.filter((text) => !plain.includes(text));
 }

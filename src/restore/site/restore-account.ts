@@ -8,7 +8,7 @@ import type { LateShard } from "../../repository/runs/late-shards.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
-import { latestTime } from "../../source/latest-time.ts";
+import { findLatestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { type BackupRequest, chooseBackups, optionsToRestore, selectBackups } from "../choose/choose-backups.ts";
@@ -19,8 +19,8 @@ import { accountTarget } from "../journal/run-record.ts";
 import { joinReports, type LossReport } from "../plan/loss-report.ts";
 import {
   awaitWorkersOf,
-  errorsOf,
   type RestoreEvent,
+  restoreErrors,
   restoreSources,
   type SourcesRequest,
   withTimes,
@@ -28,7 +28,7 @@ import {
 import type { StreamRestoreResult } from "../restore-streams.ts";
 import { type Chosen, dateOf, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
 import { openLossReports } from "./open-loss-reports.ts";
-import { planSteps } from "./plan-steps.ts";
+import { planSiteSteps } from "./plan-steps.ts";
 import { type PlannedPart, sizeStates } from "./shards/plan-parts.ts";
 import type { RestoreShard, ShardEnd } from "./shards/restore-shard.ts";
 import { unfinishedFirstBackups, unsavedReport } from "./unsaved-streams.ts";
@@ -137,7 +137,7 @@ export async function restoreAccount(
     work: async ({ streams }) => (streams.size > 0 ? await restore(streams) : undefined),
   });
   const isPartial = lost.length > 0 || expired.length > 0 || mayLackStreams(request, late);
-  const end = await run.end(errorsOf(results));
+  const end = await run.end(restoreErrors(results));
   const report = lossReportOf(results);
   const gone = report ? facts.gone.map(({ stream }) => keyOf({ account, stream })) : [];
   const unsaved = report ? await unsavedReports(session, repository, request, account, begun) : [];
@@ -178,7 +178,7 @@ function backupRequest(request: AccountRequest, { at, latestAt }: Times): Backup
 
 /** Backups go on meanwhile, and take the streams that are not back yet for deleted. So "latest" gets a time too. */
 async function choose(repository: Repository, request: AccountRequest, given: Times): Promise<Chosen<AccountFacts>> {
-  const times = { ...given, latestAt: given.latestAt ?? (await latestTime(repository))?.toISOString() };
+  const times = { ...given, latestAt: given.latestAt ?? (await findLatestTime(repository))?.toISOString() };
   let expired: readonly StreamName[] | undefined;
   const { states, gone = [] } = await selectBackups(repository, {
     ...backupRequest(request, times),
@@ -195,7 +195,7 @@ function stepsOf(part: readonly PlannedPart[], dryRun: boolean | undefined) {
   const ordered = part.map(({ key, origins, awaits }) => {
     return { key, account: "", origins, priority: 0, waits: awaits.length > 0 && !dryRun };
   });
-  return planSteps(ordered, false).map(({ streams }, index) => ({
+  return planSiteSteps(ordered, false).map(({ streams }, index) => ({
     key: String(index),
     after: [String(index - 1)],
     streams: new Set(streams.map((key) => byKey.get(key) as PlannedPart)),

@@ -12,7 +12,7 @@ import { listLeftOut, listRemainders } from "./list-remainders.ts";
 import { type PlannedSite, planSite } from "./plan-site.ts";
 import { Resolvers } from "./resolvers.ts";
 import type { RestoredSite } from "./restored-site.ts";
-import { failed, runStep } from "./run-step.ts";
+import { failedOutcome, runStep } from "./run-step.ts";
 import { readSiteLosses } from "./site-loss-report.ts";
 import { isChanging, isSent, type PlannedAccount, type SitePlan } from "./site-plan.ts";
 import { type RestoreSiteOptions, SiteRun, type SiteStreamResult } from "./site-run.ts";
@@ -60,7 +60,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   for (const { key, account, action, refusals } of plan.streams) {
     const error = action === "refuse" ? errorOf(refusals) : failures.get(splitIdentity(account).account);
     const stream = planned.streams.get(key) as SiteStream;
-    if (error) tally.settle(stream, failed(error));
+    if (error) tally.settle(stream, failedOutcome(error));
     else if (action === "skip") tally.settle(stream, { status: "skipped", messages: 0, notes: [] });
   }
   await restoreSteps(run, planned, tally);
@@ -136,7 +136,7 @@ async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally:
     };
   });
   const fail = (own: readonly SiteStream[], error: unknown): void => {
-    for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failed(known(error, signal)));
+    for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failedOutcome(known(error, signal)));
   };
   await runTasks(tasks, {
     capacity: small.steps,

@@ -13,10 +13,10 @@ import { codedRemarks, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
-import { restoreUnlessBack, type WantedStream } from "../restore-unless-back.ts";
+import { restoreMissing, type WantedStream } from "../restore-unless-back.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { afterOrigin } from "./other-origins.ts";
-import { warningsOf } from "./plan-streams.ts";
+import { streamPlanWarnings } from "./plan-streams.ts";
 import type { SiteRun, SiteStreamResult } from "./site-run.ts";
 import { mayPass } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
@@ -40,7 +40,12 @@ export interface StepContext {
 /** How often a stream is tried: in a first run, and after a kill. */
 const tries = { first: 2, continued: 6 };
 
-export const failed = (error: RelightError): StreamOutcome => ({ status: "failed", messages: 0, notes: [], error });
+export const failedOutcome = (error: RelightError): StreamOutcome => ({
+  status: "failed",
+  messages: 0,
+  notes: [],
+  error,
+});
 
 /** Restores streams of one account, and settles each of them. What fails in a way that may pass is tried again. */
 export async function runStep(run: SiteRun, { streams, parallel }: StepWork, context: StepContext): Promise<void> {
@@ -73,7 +78,7 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
     } catch (error) {
       const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
       // Opening has waited already.
-      for (const one of open) (isOpen ? settle : context.settle)(one, failed(known(error, signal)));
+      for (const one of open) (isOpen ? settle : context.settle)(one, failedOutcome(known(error, signal)));
     }
     waiting = [...again];
   }
@@ -95,10 +100,10 @@ function restoreOnce(
       run.restoresOf(one).some(({ after }) => Date.parse(after.created) === Date.parse(created)),
     admit: (action, target) =>
       action === "merge" ? requireOrigins(run, one, target, context) : requireSameOrigins(one, context),
-    settle: (result) => context.settle(one, result.status === "failed" ? failed(result.error) : result),
+    settle: (result) => context.settle(one, result.status === "failed" ? failedOutcome(result.error) : result),
     report: (lossReport) => context.report(one, lossReport),
   }));
-  return restoreUnlessBack(session, {
+  return restoreMissing(session, {
     signal,
     clock,
     streams: wanted,
@@ -123,7 +128,7 @@ function restoreOnce(
         shared: { elsewhere, restored: restoredOrigins(own, context) },
         agree: async (plans) => {
           const remarks = plans.flatMap((plan) =>
-            warningsOf(plan).map((text) => ({ stream: byName.get(plan.stream)?.name ?? plan.stream, text })),
+            streamPlanWarnings(plan).map((text) => ({ stream: byName.get(plan.stream)?.name ?? plan.stream, text })),
           );
           for (const warning of foldedRemarks(remarks)) run.options.onWarning?.(warning);
           return true;
@@ -134,7 +139,7 @@ function restoreOnce(
         },
         onResult: (result) => {
           const one = byName.get(result.stream);
-          if (one) context.settle(one, outcomeOf(result, run.takenAway.get(one)));
+          if (one) context.settle(one, toStreamOutcome(result, run.takenAway.get(one)));
         },
         [Symbol.asyncDispose]: () => elsewhere[Symbol.asyncDispose](),
       };
@@ -174,14 +179,14 @@ function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { 
 }
 
 /** `savedIn`: the snapshot that has the stream, if it was taken away earlier. */
-export function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefined): StreamOutcome {
-  if ("error" in detail) return { ...failed(detail.error), detail };
+export function toStreamOutcome(detail: StreamRestoreResult, savedIn: string | undefined): StreamOutcome {
+  if ("error" in detail) return { ...failedOutcome(detail.error), detail };
   if (detail.status !== "restored")
     return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
   const { info, outcome, safetySnapshot = savedIn } = detail.done;
   // On a site that runs, publishers and origins are expected to add messages.
   const notes = [
-    ...warningsOf(detail.plan),
+    ...streamPlanWarnings(detail.plan),
     ...notesWithFaults(outcome).filter((text) => text !== outcome.arrivedNote),
   ];
   const restored: StreamOutcome = {

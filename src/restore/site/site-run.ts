@@ -3,7 +3,7 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -13,7 +13,7 @@ import { type RestoreRecord, readRestores } from "../../repository/restores/rest
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { askedOn, expectBackup, judgeStream, type Verdict } from "../../source/judge-stream.ts";
+import { askedOn, evaluateStream, expectBackup, type Verdict } from "../../source/judge-stream.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -256,7 +256,7 @@ export class SiteRun {
       if (own.length + silent.length === 0) return { target, isSettled: true };
       if (clockOf(this.options).monotonic() < this.#began + settleMs) return { target, isSettled: false };
       const stubs = await Array.fromAsync(silent, (name) => isStub(session, name).catch(() => false));
-      return { target, isSettled: stubs.every(Boolean) && own.every(isLed) };
+      return { target, isSettled: stubs.every(Boolean) && own.every(isLeaderResponse) };
     };
     const patience = { withinMs: timings.election.withinMs, everyMs };
     return (await until(this.options, patience, look, ({ isSettled }) => isSettled)).target;
@@ -264,7 +264,7 @@ export class SiteRun {
 
   /**
    * Judges a stream by its backup. One that the interrupted run may have made is at least `partial`, and only such a one
-   * can be `unproven`. `alsoCreated`: the creation time of what this run has restored. Throws what `judgeStream` throws.
+   * can be `unproven`. `alsoCreated`: the creation time of what this run has restored. Throws what `evaluateStream` throws.
    */
   async judge({ api }: Session, stream: SiteStream, info: StreamInfo, alsoCreated?: string): Promise<Verdict> {
     const { continues } = this.options;
@@ -277,7 +277,7 @@ export class SiteRun {
       created: alsoCreated ? [...restored, alsoCreated] : restored,
       mayHaveNewTimes: info.config.storage === "memory" && !versionRules(api.serverVersion).memorySnapshots,
     });
-    const verdict = await judgeStream(askedOn(api, info), expected);
+    const verdict = await evaluateStream(askedOn(api, info), expected);
     // A transfer that broke off may have left an empty stream, which publishers then use.
     const isOfRun = continues !== undefined && Date.parse(info.created) >= Date.parse(continues) - skewMs;
     if (verdict === "other" && isOfRun) return "partial";

@@ -7,9 +7,9 @@ import type { StreamState } from "../../source/choose-state.ts";
 import type { Context } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { originsOf } from "../plan/copying-rules.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
-import { sizeOf } from "../plan/share-quota.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
+import { archiveContentBytes } from "../plan/share-quota.ts";
 import { OriginFinder } from "../target/find-origins.ts";
 import type { SiteBackup } from "./select-site.ts";
 
@@ -78,18 +78,23 @@ export async function readSiteStreams(
     garbage.used(1);
     try {
       const { config, facts } = await sourceOf(one.states[0] as StreamState).describe(signal);
-      one.backup = { config, lastSequence: facts.streamLastSequence, lastTime: facts.lastTime, bytes: sizeOf(facts) };
+      one.backup = {
+        config,
+        lastSequence: facts.streamLastSequence,
+        lastTime: facts.lastTime,
+        bytes: archiveContentBytes(facts),
+      };
       // A backup may have seen the temporary stream of a restore.
       if (holderOf({ config }).leftover?.kind === "origin") streams.delete(one.key);
     } catch (error) {
-      unlessCancelled(error);
+      ignoreUnlessCancelled(error);
       one.unreadable = asRelightError(error);
     }
   });
   const entryOf = ({ states }: SiteStream): StreamState["entry"] => (states[0] as StreamState).entry;
   const finder = new OriginFinder(backup.record?.accounts ?? backup.accounts, [...streams.values()].map(entryOf));
   for (const copy of streams.values()) {
-    for (const source of copy.backup ? originsOf(copy.backup.config) : []) {
+    for (const source of copy.backup ? configuredOrigins(copy.backup.config) : []) {
       const keys = finder.find(entryOf(copy), source);
       for (const origin of keys.flatMap((key) => streams.get(key) ?? [])) {
         const link = { copy, origin, source, isCertain: keys.length === 1 };

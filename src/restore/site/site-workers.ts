@@ -4,7 +4,7 @@ import type { StreamRestoreResult } from "../job/restore-result.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { withLaterNotes } from "./list-remainders.ts";
 import type { RestoredSite } from "./restored-site.ts";
-import { outcomeOf } from "./run-step.ts";
+import { toStreamOutcome } from "./run-step.ts";
 import type { SiteStreamResult } from "./site-run.ts";
 
 /** Holds the results of a site's restore back until they can say what became of their workers. */
@@ -26,7 +26,7 @@ export class SiteWorkers {
     }
     this.#watched.push({ ...detail, stream: name });
     const complete = async (): Promise<SiteStreamResult> => {
-      const seen = { ...result, ...outcomeOf(await withWorkersSeen(detail), safetySnapshot) };
+      const seen = { ...result, ...toStreamOutcome(await withWorkersSeen(detail), safetySnapshot) };
       this.#onResult(seen);
       return { ...seen, detail: undefined };
     };

@@ -2,12 +2,12 @@ import { headers } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { setAside, withoutAside } from "../../jetstream/aside.ts";
-import { onceKnown } from "../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { isBlockable } from "./closed-config.ts";
-import { findLed } from "./find-led.ts";
+import { fetchLeaderInfo } from "./find-led.ts";
 import { stillChanging } from "./swap-errors.ts";
 
 /** How long the messages that were on their way may take to be stored. */
@@ -32,7 +32,7 @@ export async function blockPublishers(context: Context, session: Session, { conf
     return Boolean(config.mirror) || (accepted === undefined ? last === earlier : last >= accepted);
   };
   const ask = async (): Promise<StreamInfo | undefined> => {
-    const info = await findLed(session, config.name, context);
+    const info = await fetchLeaderInfo(session, config.name, context);
     if (!info) throw stillChanging(config.name);
     return isAtRest(info) ? info : undefined;
   };
@@ -43,7 +43,7 @@ export async function blockPublishers(context: Context, session: Session, { conf
 
 /** Gives a stream its real configuration, so that it takes messages. Throws what the API throws. */
 export const openStream = (session: Session, config: StreamConfig): Promise<StreamInfo> =>
-  onceKnown(session.api, () => update(session, config));
+  retryUntilFound(session.api, () => update(session, config));
 
 /** An update does no harm if it is repeated, so a timeout is answered with another one. */
 async function update({ api }: Session, config: StreamConfig): Promise<StreamInfo> {

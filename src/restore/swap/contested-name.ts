@@ -2,7 +2,7 @@ import { ignoring, isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { holderOf, isUnopened } from "../../jetstream/holder.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Answer, askReplicas, isMissing } from "../../jetstream/unused-name.ts";
@@ -31,7 +31,7 @@ export async function findOrFree(context: Context, api: JetStreamApi, name: stri
     const isLate = clock.monotonic() - began > firstLeaderMs;
     const first = isLate ? undefined : await api.findStream(name).catch(ignoring("TIMEOUT"));
     const answers = isLate ? await askReplicas(api, name) : first ? [first] : [];
-    const led = answers.find((one): one is StreamInfo => !isRelightError(one) && isLed(one));
+    const led = answers.find((one): one is StreamInfo => !isRelightError(one) && isLeaderResponse(one));
     if (led || !isLate || !holdsNothing(answers)) return led;
     await api.deleteStream(name);
     return "free";

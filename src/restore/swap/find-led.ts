@@ -6,13 +6,13 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
-import { untilLed } from "../../jetstream/until-led.ts";
+import { retryUntilLeader } from "../../jetstream/until-led.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { nameList } from "../../text/text.ts";
 
 /** The stream as its leader has it, or undefined if there is none. Throws STREAM_OFFLINE, and what the API throws. */
-export async function findLed(
+export async function fetchLeaderInfo(
   { api }: Session,
   stream: string,
   context: Context = {},
@@ -21,7 +21,7 @@ export async function findLed(
   const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT") && api.topology !== "standalone";
   const ask = async (): Promise<{ info: StreamInfo | undefined }> => ({ info: await api.findStream(stream) });
   try {
-    return (await untilLed(context, { stream, patience: timings.election }, ask, isPassing)).info;
+    return (await retryUntilLeader(context, { stream, patience: timings.election }, ask, isPassing)).info;
   } catch (error) {
     if (!isRelightError(error) || !isPassing(error)) throw error;
     // The default hint suggests a longer timeout, which does not help after a whole election without a response.

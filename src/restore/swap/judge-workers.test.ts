@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isAwaited, judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
+import { classifyWorkers, isAwaited, type SeenWorkers } from "./judge-workers.ts";
 
 const seen = (given: Partial<SeenWorkers>): SeenWorkers => ({
   name: "work",
@@ -11,7 +11,7 @@ const seen = (given: Partial<SeenWorkers>): SeenWorkers => ({
   isPaused: false,
   ...given,
 });
-const atTheEnd = (all: readonly SeenWorkers[]) => judgeWorkers(all, { isTimeUp: true });
+const atTheEnd = (all: readonly SeenWorkers[]) => classifyWorkers(all, { isTimeUp: true });
 const faultsOf = (given: Partial<SeenWorkers>): string =>
   atTheEnd([seen(given)])
     .faults.map(({ text, hint }) => `${text}. ${hint}`)
@@ -64,7 +64,7 @@ describe("what a swap says about workers", () => {
   });
 
   it("MG-58: a wait that was cut short finds no fault", () => {
-    const { faults, notes } = judgeWorkers([seen({ cutOff: 1 })], { isTimeUp: false });
+    const { faults, notes } = classifyWorkers([seen({ cutOff: 1 })], { isTimeUp: false });
     assert.deepEqual(faults, []);
     assert.match(notes.join(), /^could not confirm that clients of consumer "work" resumed/);
   });

@@ -1,5 +1,5 @@
 import { countText } from "../../text/text.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 import type { Fault, Findings } from "../plan/fault.ts";
 
 /** What the server has shown of one consumer's workers during a swap. It counts pulls, and never says whose they are. */
@@ -27,7 +27,7 @@ export const areBack = ({ cutOff, pullsBefore, pullsAfter, isActive }: SeenWorke
 export const isAwaited = (seen: SeenWorkers): boolean => seen.pullsBefore > 0 && !seen.isPaused && !areBack(seen);
 
 /** What a result says about workers. `isTimeUp`: healthy ones have had all the time that they need to return. Pure. */
-export function judgeWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readonly isTimeUp: boolean }): Findings {
+export function classifyWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readonly isTimeUp: boolean }): Findings {
   const sorted = all.toSorted((a, b) => a.name.localeCompare(b.name));
   const groups = Object.groupBy(sorted, (seen) => {
     if (isAwaited(seen)) return isTimeUp ? "stuck" : "notAwaited";
@@ -35,7 +35,7 @@ export function judgeWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readon
     return seen.isPaused ? "paused" : "unseen";
   });
   const note = (some: readonly SeenWorkers[] | undefined, text: (names: string) => string): string[] =>
-    some ? [text(consumerNames(some))] : [];
+    some ? [text(formatConsumerNames(some))] : [];
   return {
     faults: (groups.stuck ?? []).map(stuckFault),
     notes: [

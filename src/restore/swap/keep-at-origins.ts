@@ -10,7 +10,7 @@ import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { shortNameList } from "../../text/text.ts";
 import { dayMs, spanText } from "../../time/duration.ts";
-import { originsOf } from "../plan/copying-rules.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
 import type { Findings } from "../plan/fault.ts";
 
 /**
@@ -25,7 +25,7 @@ export const keptMs = 7 * dayMs;
 const keptNs = keptMs * 1_000_000;
 
 async function interestOrigins(api: JetStreamApi, copy: StreamConfig): Promise<StreamInfo[]> {
-  const names = new Set(originsOf(withoutAside(copy)).flatMap(({ name, external }) => (external ? [] : name)));
+  const names = new Set(configuredOrigins(withoutAside(copy)).flatMap(({ name, external }) => (external ? [] : name)));
   const found = await Promise.all([...names].map((name) => api.findStream(name).catch(ignoring("STREAM_OFFLINE"))));
   return found.flatMap((info) => (info?.config.retention === "interest" ? info : []));
 }
@@ -75,7 +75,9 @@ const returnNs = 180e9;
 export async function keepForCopies(api: JetStreamApi, origin: StreamConfig): Promise<Partial<Findings>> {
   if (origin.retention !== "interest") return {};
   const listed = await api.streams().catch(ignoring());
-  const copies = listed?.streams.filter(({ config }) => originsOf(config).some(({ name }) => name === origin.name));
+  const copies = listed?.streams.filter(({ config }) =>
+    configuredOrigins(config).some(({ name }) => name === origin.name),
+  );
   if (copies?.length === 0) return {};
   const names = copies ? shortNameList(copies.map(({ config }) => `"${config.name}"`)) : "downstream streams";
   const keeper = { name: keeperOf(origin.name), description: keeperDescription, lastsNs: returnNs };
@@ -126,7 +128,7 @@ const freshNs = 2_000_000_000;
 
 /** A warning for each origin that this account cannot look at. Pure. */
 export const foreignOriginWarnings = (copy: StreamConfig): string[] =>
-  originsOf(copy).flatMap(({ name, external }) =>
+  configuredOrigins(copy).flatMap(({ name, external }) =>
     external
       ? `if "${name}" is an interest stream${copy.mirror ? " or a work queue" : ""}, it discards messages published during the rebuild unless it has another consumer`
       : [],

@@ -11,10 +11,10 @@ import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { findOrFree } from "./contested-name.ts";
-import { findLed } from "./find-led.ts";
+import { fetchLeaderInfo } from "./find-led.ts";
 import type { LiveStream } from "./next-step.ts";
-import { markOf } from "./stream-mark.ts";
-import { allOf, hasDeleted, planOf, savedStreams, since } from "./swap-facts.ts";
+import { toStreamMark } from "./stream-mark.ts";
+import { allOf, findPlannedFact, hasDeleted, savedStreams, since } from "./swap-facts.ts";
 import type { ServerFact } from "./swap-job.ts";
 
 /** An answer that took longer may be from before a sleep of this process. */
@@ -22,7 +22,7 @@ const freshMs = 250;
 
 /**
  * The stream as its leader has it now, or undefined if the name is free. After a failure it deletes a name that has no
- * stream. With `isSending` the name stays, because the running restore has reserved it. Throws what `findLed` throws.
+ * stream. With `isSending` the name stays, because the running restore has reserved it. Throws what `fetchLeaderInfo` throws.
  */
 export function findFresh(
   context: Context,
@@ -43,15 +43,15 @@ async function askFresh(
   isSending: boolean,
 ): Promise<StreamInfo | undefined> {
   const { api } = session;
-  const { name } = planOf(facts).order.entry.config;
+  const { name } = findPlannedFact(facts).order.entry.config;
   const clock = clockOf(context);
-  const isGone = hasDeleted(facts) || !planOf(facts).live;
-  const hasFailed = allOf(facts, "setback").length > 0 || planOf(facts).work === "create";
+  const isGone = hasDeleted(facts) || !findPlannedFact(facts).live;
+  const hasFailed = allOf(facts, "setback").length > 0 || findPlannedFact(facts).work === "create";
   const isContested = isGone && hasFailed && !isSending && api.connection.info?.cluster !== undefined;
   // On a slow link every answer is late, so one counts that is about as quick as the one before.
   for (let allowedMs = freshMs; ; ) {
     const began = clock.now();
-    const info = isContested ? await findOrFree(context, api, name) : await findLed(session, name, context);
+    const info = isContested ? await findOrFree(context, api, name) : await fetchLeaderInfo(session, name, context);
     const tookMs = clock.now() - began;
     if (tookMs <= allowedMs) return info;
     allowedMs = 2 * tookMs;
@@ -63,7 +63,7 @@ async function askFresh(
  * know more, because a server refuses a name that is taken. And a stream that was restored open needs nothing more. Pure.
  */
 export function knownWithoutLook(facts: readonly ServerFact[]): { readonly info: StreamInfo | undefined } | undefined {
-  const { work, isContinued } = planOf(facts);
+  const { work, isContinued } = findPlannedFact(facts);
   const last = facts.at(-1);
   if (work !== "create") return undefined;
   if (last?.kind === "planned" && !isContinued) return { info: undefined };
@@ -76,12 +76,16 @@ export async function liveStream(
   facts: readonly ServerFact[],
   info: StreamInfo,
 ): Promise<LiveStream> {
-  const { order } = planOf(facts);
+  const { order } = findPlannedFact(facts);
   const holder = holderOf(info);
   const shown = holder.stage === "blocked" ? "blocked" : isUnopened(holder) ? "closed" : "open";
   const stage = (await order.content?.stageOf?.(info)) ?? shown;
   const planned = order.keeps && savedStreams(facts).length === 0 ? order.live : undefined;
-  return { ...markOf(info), stage, differsFromPlan: planned !== undefined && (await differs(api, planned, info)) };
+  return {
+    ...toStreamMark(info),
+    stage,
+    differsFromPlan: planned !== undefined && (await differs(api, planned, info)),
+  };
 }
 
 async function differs(api: JetStreamApi, planned: StreamInfo, now: StreamInfo): Promise<boolean> {

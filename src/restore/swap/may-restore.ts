@@ -11,7 +11,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { formatBytes } from "../../text/text.ts";
 import { bytesBeyondMaxBytes } from "../plan/choose-route.ts";
 import { configToSend, lateConsumers } from "../plan/interest-last.ts";
-import { serverOf } from "../plan/observe-target.ts";
+import { describeTargetServer } from "../plan/observe-target.ts";
 import { gapBytes } from "../plan/plan-by-message.ts";
 import { planWayBack } from "../plan/plan-restore.ts";
 import { firstMaxBytes, type PreparedRestore, prepareRestore, refusal } from "../plan/prepare-restore.ts";
@@ -42,7 +42,7 @@ export async function requireWayBack(session: Session, source: BackupSource, for
   const { config, facts: content } = backup;
   if (isUnfilled(holderOf({ config }))) return;
   const [account, existing] = await Promise.all([api.accountInfo(), api.streamInfo(config.name)]);
-  const target = { ...serverOf(api), account, streams: [existing], missing: [] };
+  const target = { ...describeTargetServer(api), account, streams: [existing], missing: [] };
   const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };
   const plan = planWayBack({ config, facts, expired: 0 }, target);
   const described = prepareRestore(source, backup, target, { ifExists: "replace" });

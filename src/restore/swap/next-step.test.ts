@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
   afterSetback,
+  classifySwapState,
   type LiveStream,
   mayRestoreAgain,
-  nextStep,
+  nextSwapStep,
   type SwapState,
   type SwapStep,
-  stateOf,
 } from "./next-step.ts";
 import type { Planned, SetbackCause, SwapFact } from "./swap-facts.ts";
 
@@ -70,11 +70,13 @@ const untilRivalSaved = [...untilDeleted, blocked(rival), saved(rival)];
 type Cases<Outcome> = Record<string, readonly [readonly SwapFact[], LiveStream | undefined, Outcome]>;
 
 function assertStates(cases: Cases<SwapState>): void {
-  for (const [name, [facts, live, state]] of Object.entries(cases)) assert.equal(stateOf(facts, live), state, name);
+  for (const [name, [facts, live, state]] of Object.entries(cases))
+    assert.equal(classifySwapState(facts, live), state, name);
 }
 
 function assertSteps(cases: Cases<SwapStep>, aim: "swap" | "take-away" = "swap"): void {
-  for (const [name, [facts, live, step]] of Object.entries(cases)) assert.equal(nextStep(facts, live, aim), step, name);
+  for (const [name, [facts, live, step]] of Object.entries(cases))
+    assert.equal(nextSwapStep(facts, live, aim), step, name);
 }
 
 describe("the state of a swap", () => {

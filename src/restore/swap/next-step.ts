@@ -1,10 +1,10 @@
 import { continues, hasMessageUpTo, isSameRestore, type StreamMark } from "./stream-mark.ts";
 import {
   allOf,
+  findPlannedFact,
   hasDeleted,
   hasGivenUp,
   isOfItsStream,
-  planOf,
   type SetbackCause,
   type SwapFact,
   savedStreams,
@@ -70,8 +70,8 @@ const mostFailures = 3;
 const mostSaves = 3;
 
 /** Pure. */
-export function stateOf(facts: readonly SwapFact[], live: LiveStream | undefined): SwapState {
-  const plan = planOf(facts);
+export function classifySwapState(facts: readonly SwapFact[], live: LiveStream | undefined): SwapState {
+  const plan = findPlannedFact(facts);
   const recent = since(facts, "planned");
   const saved = savedStreams(facts);
   const isPlannedThere = plan.live !== undefined && saved.length === 0;
@@ -104,12 +104,12 @@ export function stateOf(facts: readonly SwapFact[], live: LiveStream | undefined
 }
 
 /** Names what to do now. Pure. */
-export function nextStep(facts: readonly SwapFact[], live: LiveStream | undefined, aim: SwapAim): SwapStep {
-  const state = stateOf(facts, live);
+export function nextSwapStep(facts: readonly SwapFact[], live: LiveStream | undefined, aim: SwapAim): SwapStep {
+  const state = classifySwapState(facts, live);
   const isGoingBack = hasGivenUp(facts);
   if (isGoingBack && since(facts, "planned").some(({ kind }) => kind === "news")) return "stop";
   if (isGoingBack && !hasToPutBack(facts, live)) return "leave";
-  if (planOf(facts).work === "none") return "end";
+  if (findPlannedFact(facts).work === "none") return "end";
   const unlessEndless = (step: SwapStep): SwapStep =>
     !isEndless(facts, step) ? step : isGoingBack ? "stop" : "give-up";
   switch (state) {
@@ -129,7 +129,7 @@ export function nextStep(facts: readonly SwapFact[], live: LiveStream | undefine
     case "restored":
       return "open";
     case "overtaken":
-      return isGoingBack || planOf(facts).work === "create" ? "stop" : unlessEndless("plan");
+      return isGoingBack || findPlannedFact(facts).work === "create" ? "stop" : unlessEndless("plan");
   }
 }
 
@@ -137,7 +137,7 @@ export function nextStep(facts: readonly SwapFact[], live: LiveStream | undefine
 function hasToPutBack(facts: readonly SwapFact[], live: LiveStream | undefined): boolean {
   const [first, second] = savedStreams(facts);
   if (!first) return false;
-  const isThere = live && live.stage !== "closed" && continues(first.stream, live, planOf(facts).newestMs);
+  const isThere = live && live.stage !== "closed" && continues(first.stream, live, findPlannedFact(facts).newestMs);
   const isRestored = since(facts, "gave-up").some(({ kind }) => kind === "restored");
   return second !== undefined || isRestored || !isThere;
 }
@@ -153,7 +153,7 @@ function isEndless(facts: readonly SwapFact[], step: SwapStep): boolean {
 
 /** What follows the setback that is the last fact: another try after so many ms, or the way back, or nothing. Pure. */
 export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: number } | "give-up" | "stop" {
-  const { work, keeps, isContinued } = planOf(facts);
+  const { work, keeps, isContinued } = findPlannedFact(facts);
   const isGoingBack = hasGivenUp(facts);
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
@@ -186,5 +186,9 @@ const isFailure = (cause: SetbackCause): boolean =>
 export function mayRestoreAgain(facts: readonly SwapFact[]): boolean {
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const again = setbacks.filter(({ cause }) => cause === "consumers").length;
-  return planOf(facts).work !== "create" && again < mostFailures && setbacks.length + 1 < mostAttempts - mostFailures;
+  return (
+    findPlannedFact(facts).work !== "create" &&
+    again < mostFailures &&
+    setbacks.length + 1 < mostAttempts - mostFailures
+  );
 }

@@ -36,7 +36,7 @@ const usageToldMs = 2_000;
  *
  * Throws RESTORE_REFUSED, and CANCELLED.
  */
-export async function proveRoom(
+export async function verifyCapacity(
   context: EventContext<StreamRestoreEvent>,
   job: Job,
   live: StreamInfo,

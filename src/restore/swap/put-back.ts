@@ -11,7 +11,7 @@ import type { Sending, TakenStream } from "./swap-order.ts";
  * Plans the restore of the streams that a swap has deleted, as one stream with the configuration of the first. The
  * result is verified. Throws RESTORE_REFUSED, and what the safety backups throw.
  */
-export async function preparePutBack(
+export async function prepareRollback(
   { taken, mayClose }: Sending,
   target: RestoreTarget,
   keepOrder?: boolean,

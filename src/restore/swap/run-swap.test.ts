@@ -5,7 +5,7 @@ import { ModelRunner, type RunnerSetting } from "../../../test/support/swap-mode
 import { type ModelAccident, ModelWorld } from "../../../test/support/swap-model/model-world.ts";
 import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
 import type { SwapState } from "./next-step.ts";
-import { planOf } from "./swap-facts.ts";
+import { findPlannedFact } from "./swap-facts.ts";
 
 /** What may happen between two requests of a run. */
 const disturbances = ["kill", "second-runner", "controller", "publisher", "fails", "lost-answer"] as const;
@@ -90,7 +90,7 @@ async function play(story: Story): Promise<void> {
   if (isSettled) check(world.stream?.stage === "open", "all runs are done, but the stream is not open");
   const [only, other] = all;
   // A run that has planned again from the journal leaves its entry there, and says that it is not finished.
-  if (!other && only?.end === "given-up" && !planOf(only.facts).isContinued && accident !== "deleted") {
+  if (!other && only?.end === "given-up" && !findPlannedFact(only.facts).isContinued && accident !== "deleted") {
     const lost = [...world.acknowledged].filter(
       (time) => !isAccountedFor(time) && !world.backup.some((one) => one.time === time),
     );

@@ -1,5 +1,5 @@
 import { type Context, clockOf } from "../../system/context.ts";
-import { afterSetback, type LiveStream, nextStep, type SwapAim, type SwapStep } from "./next-step.ts";
+import { afterSetback, type LiveStream, nextSwapStep, type SwapAim, type SwapStep } from "./next-step.ts";
 import { hasGivenUp, type SwapFact } from "./swap-facts.ts";
 
 /** What a swap does to the server and the journal. Each step adds what it has done to the facts. */
@@ -17,12 +17,12 @@ export type SwapEnd = "done" | "given-up" | "stopped";
 
 const lastSteps: readonly SwapStep[] = ["delete", "open", "leave", "end"];
 
-/** The loop of every swap: look, ask {@link nextStep}, do it. A run that goes on after a kill is no different. */
+/** The loop of every swap: look, ask {@link nextSwapStep}, do it. A run that goes on after a kill is no different. */
 export async function runSwap(context: Context, steps: SwapSteps, aim: SwapAim): Promise<SwapEnd> {
   for (;;) {
     try {
       const live = await steps.look();
-      const step = nextStep(steps.facts, live, aim);
+      const step = nextSwapStep(steps.facts, live, aim);
       if (step === "stop") return "stopped";
       if (step === "give-up") steps.giveUp();
       else if (step !== "end") await steps[step]();

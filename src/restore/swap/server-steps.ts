@@ -3,7 +3,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { holderOf, isUnopened } from "../../jetstream/holder.ts";
-import { isLed } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
@@ -23,13 +23,13 @@ import { reportedConsumers } from "./find-led.ts";
 import { keepAtOrigins, keepForCopies, releaseOrigins } from "./keep-at-origins.ts";
 import { findFresh, knownWithoutLook, liveStream } from "./look-at-stream.ts";
 import { NameKeeper } from "./name-keeper.ts";
-import { type LiveStream, mayRestoreAgain, type SwapState, stateOf } from "./next-step.ts";
+import { classifySwapState, type LiveStream, mayRestoreAgain, type SwapState } from "./next-step.ts";
 import { pauseMirrorOfQueue, resumeMirrorOfQueue } from "./pause-mirror.ts";
-import { preparePutBack } from "./put-back.ts";
+import { prepareRollback } from "./put-back.ts";
 import type { SwapSteps } from "./run-swap.ts";
-import { isSameRestore, markOf } from "./stream-mark.ts";
+import { isSameRestore, toStreamMark } from "./stream-mark.ts";
 import { causeOf, isUnanswered, stillChanging } from "./swap-errors.ts";
-import { allOf, hasDeleted, hasGivenUp, planOf, savedStreams, since } from "./swap-facts.ts";
+import { allOf, findPlannedFact, hasDeleted, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
 import { plannedFact, type ServerFact, type SwapJob, takenStreams } from "./swap-job.ts";
 import type { Latecomer, Sending, SwapContent, SwapOrder, TakenStream } from "./swap-order.ts";
 import { Workers } from "./workers.ts";
@@ -76,7 +76,7 @@ export class ServerSteps implements SwapSteps {
   }
 
   get order(): SwapOrder {
-    return planOf(this.facts).order;
+    return findPlannedFact(this.facts).order;
   }
 
   async look(): Promise<LiveStream | undefined> {
@@ -87,7 +87,7 @@ export class ServerSteps implements SwapSteps {
   async plan(): Promise<void> {
     const isOwnChange =
       this.order.isContinued || since(this.facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");
-    const isOutgrown = stateOf(this.facts, this.#live) === "outgrown";
+    const isOutgrown = classifySwapState(this.facts, this.#live) === "outgrown";
     const order = await this.order.planAgain(this.info, isOutgrown ? "growth" : isOwnChange ? "restore" : "foreign");
     this.facts.push(plannedFact(order));
   }
@@ -103,7 +103,8 @@ export class ServerSteps implements SwapSteps {
       // After a kill, a merge knows only from the marks in its safety backup which consumers had workers.
       if (this.order.keeps) this.#job.safety.outdate(this.#stream);
       // That took long, so the stream may be another one by now.
-      if (stateOf(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created) return;
+      if (classifySwapState(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created)
+        return;
     }
     const at = clockOf(context).now();
     if (allOf(this.facts, "blocked").length === 0) context.onEvent?.({ kind: "blocking", stream: this.#stream });
@@ -111,14 +112,14 @@ export class ServerSteps implements SwapSteps {
       if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
     });
     const isTight = info !== undefined && holderOf(info).stage === "blocked";
-    this.facts.push({ kind: "blocked", stream: markOf(info ?? found), isTight, info: info ?? found, at });
+    this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? found), isTight, info: info ?? found, at });
   }
 
   async save(): Promise<void> {
     const { session, safety, journal } = this.#job;
     const { entry, keeps, isWorthSaving } = this.order;
     const info = this.info as StreamInfo;
-    const stream = markOf(info);
+    const stream = toStreamMark(info);
     if (isWorthSaving && !isWorthSaving(info)) {
       this.facts.push({ kind: "saved", stream, holds: stream, taken: undefined });
       return;
@@ -139,7 +140,7 @@ export class ServerSteps implements SwapSteps {
     const { keeps, isContinued } = this.order;
     const content = this.order.content as SwapContent;
     const isPutBack = hasGivenUp(this.facts);
-    const state = stateOf(this.facts, this.#live);
+    const state = classifySwapState(this.facts, this.#live);
     const taken = takenStreams(this.facts);
     if (isPutBack && since(this.facts, "gave-up").length === 0) this.#context.onEvent?.(this.#putBackEvent(taken));
     let isFree = false;
@@ -149,7 +150,7 @@ export class ServerSteps implements SwapSteps {
       findLatecomer: async () => (isFree && isStreamed ? await this.#latecomer() : undefined),
     };
     let prepared = isPutBack
-      ? await preparePutBack(request, content.target, this.order.entry.keepOrder)
+      ? await prepareRollback(request, content.target, this.order.entry.keepOrder)
       : await content.prepare(request);
     if (prepared.plan.action === "refuse") throw refusal(prepared);
     this.#noteHeld(prepared);
@@ -182,7 +183,7 @@ export class ServerSteps implements SwapSteps {
       const message = `another client created consumers on "${this.#stream}" during the restore`;
       throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken } });
     }
-    this.facts.push({ kind: "restored", stream: markOf(done.info), done });
+    this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
   }
 
   async prove(): Promise<void> {
@@ -193,7 +194,7 @@ export class ServerSteps implements SwapSteps {
     this.#noteHeld(prepared);
     try {
       const done = await executeRestore(session, prepared, { ...sending, ...this.#cancellable, isSent: true });
-      this.facts.push({ kind: "restored", stream: markOf(done.info), done });
+      this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
     } catch (error) {
       if (!isRelightError(error, "RESTORE_MISMATCH")) throw error;
       // It is half-made after all.
@@ -230,7 +231,8 @@ export class ServerSteps implements SwapSteps {
     if (hasToOpen) {
       this.info = await openStream(session, config);
       // The update reaches whichever stream has the name. Only a leader's answer shows which one that was.
-      if (isLed(this.info) && !isSameRestore(markOf(restored), markOf(this.info))) throw stillChanging(this.#stream);
+      if (isLeaderResponse(this.info) && !isSameRestore(toStreamMark(restored), toStreamMark(this.info)))
+        throw stillChanging(this.#stream);
     }
     if (!first && work !== "create") this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
   }
@@ -241,7 +243,7 @@ export class ServerSteps implements SwapSteps {
     if (found) await this.#workers.release();
     await this.#releaseName();
     // What a killed restore has left may lack messages or consumers, so it stays closed.
-    const closed = planOf(this.facts).wasClosed ? this.order.live?.config : undefined;
+    const closed = findPlannedFact(this.facts).wasClosed ? this.order.live?.config : undefined;
     if (found && holderOf(found).stage === "blocked") await openStream(session, closed ?? withoutAside(found.config));
     else if (found && !this.order.live && isUnopened(holderOf(found))) await session.api.deleteStream(this.#stream);
   }
@@ -332,7 +334,7 @@ export class ServerSteps implements SwapSteps {
       taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : undefined;
     const waiting = consumers ?? (await this.#workers.listIfUsed());
     const live = await this.#lookAtOnce();
-    if (stateOf(this.facts, live) !== state) throw stillChanging(this.#stream);
+    if (classifySwapState(this.facts, live) !== state) throw stillChanging(this.#stream);
     throwIfCancelled(this.#cancellable);
     this.facts.push({ kind: "deleting", taken, consumers: consumers ?? [] });
     this.#workers.noteDeletion(waiting);
@@ -354,7 +356,7 @@ export class ServerSteps implements SwapSteps {
   async #latecomer(): Promise<Latecomer | undefined> {
     for (let step = 0; ; step++) {
       const live = await this.#lookAtOnce({ isSending: true });
-      const state = stateOf(this.facts, live);
+      const state = classifySwapState(this.facts, live);
       if (step === 0 && (state === "missing" || state === "half-made")) return undefined;
       if (state === "saved") return { taken: takenStreams(this.facts), remove: () => this.delete() };
       if (step === 0 && state === "serving") await this.block({ withinMs: 0, everyMs: 0 });

@@ -15,7 +15,7 @@ export interface StreamMark {
   readonly seenAtMs?: number;
 }
 
-export const markOf = ({ created, state, config, ts }: StreamInfo): StreamMark => ({
+export const toStreamMark = ({ created, state, config, ts }: StreamInfo): StreamMark => ({
   created,
   messages: state.messages,
   firstSequence: state.first_seq,

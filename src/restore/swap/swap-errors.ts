@@ -32,7 +32,7 @@ export function causeOf(error: unknown): SetbackCause {
 export const isUnanswered = (error: unknown, stream: string): boolean =>
   isRelightError(error, "TIMEOUT") && String(error.context.subject).endsWith(`.RESTORE.${stream}`);
 
-export const planOutdated = (stream: string): RelightError =>
+export const outdatedSwapError = (stream: string): RelightError =>
   new RelightError("PLAN_OUTDATED", `stream "${stream}" was deleted or modified after the plan was created`, {
     context: { stream },
     hint: "Rerun the command to create a new plan.",

@@ -72,7 +72,7 @@ export const allOf = <Fact extends SwapFact, Kind extends SwapFact["kind"]>(
 export const since = <Fact extends SwapFact>(facts: readonly Fact[], ...kinds: SwapFact["kind"][]): Fact[] =>
   facts.slice(facts.findLastIndex(({ kind }) => kinds.includes(kind)) + 1);
 
-export const planOf = <Fact extends SwapFact>(facts: readonly Fact[]): OfKind<Fact, "planned"> =>
+export const findPlannedFact = <Fact extends SwapFact>(facts: readonly Fact[]): OfKind<Fact, "planned"> =>
   allOf(facts, "planned").at(-1) as OfKind<Fact, "planned">;
 
 export const hasGivenUp = (facts: readonly SwapFact[]): boolean => facts.some(({ kind }) => kind === "gave-up");

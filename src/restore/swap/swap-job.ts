@@ -4,7 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import type { SendBackupOptions } from "../send/send-backup.ts";
-import { markOf } from "./stream-mark.ts";
+import { toStreamMark } from "./stream-mark.ts";
 import { type OfKind, type Planned, type Saved, type SwapFact, savedStreams } from "./swap-facts.ts";
 import type { SwapOrder, TakenStream } from "./swap-order.ts";
 import type { SwapSafety } from "./swap-safety.ts";
@@ -46,7 +46,7 @@ export function plannedFact(order: SwapOrder): ServerFact {
     isContinued,
     holdsUpTo,
     newestMs,
-    live: live && markOf(live),
+    live: live && toStreamMark(live),
   };
 }
 

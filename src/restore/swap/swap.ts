@@ -10,7 +10,7 @@ import type { ExecutedRestore } from "../send/execute-restore.ts";
 import type { SwapAim } from "./next-step.ts";
 import { runSwap } from "./run-swap.ts";
 import { ServerSteps } from "./server-steps.ts";
-import { againHint, nameTaken, planOutdated, withOutcome } from "./swap-errors.ts";
+import { againHint, nameTaken, outdatedSwapError, withOutcome } from "./swap-errors.ts";
 import { allOf, hasDeleted, hasGivenUp, since } from "./swap-facts.ts";
 import { type SwapJob, takenStreams } from "./swap-job.ts";
 import type { SwapOrder, TakenStream } from "./swap-order.ts";
@@ -113,7 +113,7 @@ export class Swap {
     const [gaveUp, last] = [allOf(facts, "gave-up")[0], facts.at(-1)];
     const options = { context: this.#places, hint: this.#journal.wayBack(name) ?? againHint };
     const isCreation = order.work === "create";
-    const error = last?.kind === "setback" ? last.error : isCreation ? nameTaken(name) : planOutdated(name);
+    const error = last?.kind === "setback" ? last.error : isCreation ? nameTaken(name) : outdatedSwapError(name);
     // A creation has changed nothing that its restore has not cleared away or told.
     if (isCreation && !facts.some(({ kind }) => kind === "restored")) return error;
     if (isRelightError(error) && error.context.isCollision) return error;

@@ -3,7 +3,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Context } from "../../system/context.ts";
 import type { BegunSwap } from "../journal/swap-journal.ts";
 import { Swap, type Swapped } from "./swap.ts";
-import { planOutdated } from "./swap-errors.ts";
+import { outdatedSwapError } from "./swap-errors.ts";
 import type { SwapJob } from "./swap-job.ts";
 import type { SwapOrder } from "./swap-order.ts";
 
@@ -14,21 +14,21 @@ export interface Leaving extends Pick<SwapOrder, "isContinued" | "mayGoUnblocked
 }
 
 /** Blocks, saves and deletes a stream. Throws what {@link Swap} throws; the stream is open again then. */
-export function takeAway(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
+export function saveAndDeleteStream(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
   const order: SwapOrder = {
     ...leaving,
     work: "swap",
     keeps: true,
     content: undefined,
-    planAgain: () => Promise.reject(planOutdated(leaving.live.config.name)),
+    planAgain: () => Promise.reject(outdatedSwapError(leaving.live.config.name)),
   };
   return new Swap({ signal: context.signal, clock: context.clock }, job, order).takeAway();
 }
 
 /** The same for a copy that must be gone during its origin's swap. Its errors are the origin's, so they name it. */
-export async function takeCopyAway(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
+export async function saveAndDeleteCopy(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
   try {
-    return await takeAway(context, job, leaving);
+    return await saveAndDeleteStream(context, job, leaving);
   } catch (error) {
     const { code, message, hint } = asRelightError(error);
     throw new RelightError(

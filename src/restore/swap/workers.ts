@@ -7,7 +7,7 @@ import {
   hasLostMark,
   held,
   isHeld,
-  isKept,
+  isKeptConsumer,
   isMarked,
   markedAgain,
   takingPulls,
@@ -20,7 +20,7 @@ import { type Context, clockOf, type EventContext, uncancelled } from "../../sys
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, retry, until } from "../../system/until.ts";
 import { spanText } from "../../time/duration.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 import { type Fault, type Findings, joinFindings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
@@ -33,7 +33,7 @@ import {
   thresholdLimit,
   withWorkers,
 } from "../plan/workers-in-use.ts";
-import { areBack, isAwaited, judgeWorkers, type SeenWorkers } from "./judge-workers.ts";
+import { areBack, classifyWorkers, isAwaited, type SeenWorkers } from "./judge-workers.ts";
 import { keptMs } from "./keep-at-origins.ts";
 
 const atOnce = 16;
@@ -130,9 +130,11 @@ export class Workers {
       return waiting.length === 0;
     };
     if ((await until(context, quickly, haveEnded)) || patience.withinMs === 0) return true;
-    this.#tell(`waiting up to ${patience.withinMs / 1000} s for pull requests on ${consumerNames(waiting)} to finish`);
+    this.#tell(
+      `waiting up to ${patience.withinMs / 1000} s for pull requests on ${formatConsumerNames(waiting)} to finish`,
+    );
     if (!(await until(context, patience, haveEnded)))
-      this.#tell(`pull requests on ${consumerNames(waiting)} are still pending and will be interrupted`);
+      this.#tell(`pull requests on ${formatConsumerNames(waiting)} are still pending and will be interrupted`);
     return true;
   }
 
@@ -208,14 +210,14 @@ export class Workers {
       const kept = new Set(expiring().map(({ name }) => name));
       const judged = [...seen.values()].filter((one) => !kept.has(one.name) || isAwaited(one));
       const faults = expiring().map(stillKept);
-      return joinFindings([{ faults: this.#faults }, judgeWorkers(judged, { isTimeUp }), { faults }]);
+      return joinFindings([{ faults: this.#faults }, classifyWorkers(judged, { isTimeUp }), { faults }]);
     };
     return {
       findings: find(),
       waitsFor: async () => {
         await quickOnes;
         if (awaited().length === 0 || leftMs() <= 0) return undefined;
-        const what = `Waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${consumerNames(awaited())} to resume`;
+        const what = `Waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${formatConsumerNames(awaited())} to resume`;
         return `the stream is back online. ${what}. It is safe to interrupt this wait`;
       },
       stop: () => {
@@ -253,7 +255,7 @@ export class Workers {
     if (isActive) this.#idle.delete(name);
     else this.#idle.set(name, one);
     // The stream is no longer locked, so a hold may be that of another swap.
-    if (isActive && !wasActive && isKept(config) && !isHeld(config))
+    if (isActive && !wasActive && isKeptConsumer(config) && !isHeld(config))
       await this.#setBack(one, withoutHold(config)).catch(() => {});
   }
 
@@ -306,7 +308,7 @@ function stillKept({ stream_name: stream, name, config }: ConsumerInfo): Fault {
   const lasts = spanText(Number(config.inactive_threshold) / 1e6);
   return {
     text: `no client activity detected on consumer "${name}"; the server will delete it after ${lasts} of inactivity`,
-    hint: isKept(config)
+    hint: isKeptConsumer(config)
       ? `Make sure the consumer's client is running. If the client needs the original consumer configuration to start, run: ${shellCommand`relight undo ${stream} --cancel`}`
       : "Restart the consumer's client.",
   };

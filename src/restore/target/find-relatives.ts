@@ -13,9 +13,9 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import { originsOf } from "../plan/copying-rules.ts";
+import { configuredOrigins } from "../plan/copying-rules.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import type { PossibleOrigin } from "./earlier-origins.ts";
 import { OriginFinder } from "./find-origins.ts";
 import { type ExternalCopy, readExternalCopies, uncheckedCopyText } from "./read-external-copies.ts";
@@ -53,7 +53,7 @@ export async function findRelatives(
   const { repository, recordIn } = job.options;
   if (repository) return await findInRepository(job, repository, names, sessions);
   // The restore of a directory must work while the repository's store is down.
-  return recordIn && (await findInRepository(job, recordIn, names, sessions).catch(unlessCancelled));
+  return recordIn && (await findInRepository(job, recordIn, names, sessions).catch(ignoreUnlessCancelled));
 }
 
 async function findInRepository(
@@ -107,7 +107,7 @@ const streamsOf = (site: SiteRecord | undefined): StreamKey[] =>
   [...(site ? streamsOfSite(site) : [])].flatMap(([account, names]) => names.map((stream) => ({ account, stream })));
 
 const linksOf = (copy: StreamKey, config: StreamConfig | undefined): ExternalLink[] =>
-  (config ? originsOf(config) : []).filter(({ external }) => external).map((source) => ({ copy, source }));
+  (config ? configuredOrigins(config) : []).filter(({ external }) => external).map((source) => ({ copy, source }));
 
 async function linksInBackups(repository: Repository, entries: readonly StreamEntry[]): Promise<ExternalLink[]> {
   const read = async (entry: StreamEntry): Promise<ExternalLink[]> =>
@@ -118,8 +118,8 @@ async function linksInBackups(repository: Repository, entries: readonly StreamEn
 /** Mirrors are often excluded from backups, so only their servers have their configuration. */
 async function linksOnServers(sessions: SessionsByIdentity, streams: readonly StreamKey[]): Promise<ExternalLink[]> {
   const read = async (stream: StreamKey): Promise<ExternalLink[]> => {
-    const session = await sessions.open(stream.account).catch(unlessCancelled);
-    return linksOf(stream, (await session?.api.findStream(stream.stream).catch(unlessCancelled))?.config);
+    const session = await sessions.open(stream.account).catch(ignoreUnlessCancelled);
+    return linksOf(stream, (await session?.api.findStream(stream.stream).catch(ignoreUnlessCancelled))?.config);
   };
   return (await Array.fromAsync(readAhead(streams, concurrency, read))).flat();
 }
@@ -136,7 +136,7 @@ async function resolveLinks(
   const resolved = links.map((link) => ({ ...link, origins: finder.find(link.copy, link.source) }));
   const unclear = resolved.filter(({ origins }) => origins.length > 1);
   if (unclear.length === 0) return resolved;
-  await using system = await session.borrowSystem?.(context).catch(unlessCancelled);
+  await using system = await session.borrowSystem?.(context).catch(ignoreUnlessCancelled);
   if (system === undefined) return resolved;
   const link = { ...context, system: system.connection, timeoutMs: session.api.timeoutMs };
   const ids = new Set(unclear.map(({ copy }) => splitIdentity(copy.account).account));
@@ -173,7 +173,7 @@ function originOf({ source, origins }: ResolvedLink, sessions: SessionsByIdentit
   const [key, other] = origins;
   if (key === undefined || other !== undefined) return undefined;
   const findLive = async () => (await sessions.open(key.slice(0, -source.name.length - 1))).api.findStream(source.name);
-  return { key, nameInHeaders: originInHeaders(source), readLive: () => findLive().catch(unlessCancelled) };
+  return { key, nameInHeaders: originInHeaders(source), readLive: () => findLive().catch(ignoreUnlessCancelled) };
 }
 
 /** How the last merge of each origin has moved its messages. A copy that is merged later has to follow that. */

@@ -5,7 +5,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { restoreName } from "../plan/plan-config.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { ResolvedTarget } from "../plan/stream-address.ts";
@@ -16,7 +16,7 @@ import { homeClusterOf, resolveTarget, type StreamToResolve } from "./resolve-ta
 const concurrency = 16;
 
 /** Compares the account of each backup with the one that the server reports. Throws ACCOUNT_MISMATCH. */
-export async function checkAccounts(job: RestoreJob, sources: readonly BackupSource[]): Promise<void> {
+export async function checkTargetAccounts(job: RestoreJob, sources: readonly BackupSource[]): Promise<void> {
   const { accountChoice = "default" } = job.options;
   const changesStreams = job.choices.ifExists === "merge" || job.choices.ifExists === "replace";
   const stored = sources.filter((source) => source instanceof RepositorySource);
@@ -53,7 +53,7 @@ async function inspect(
   observed: RestoreTarget,
 ): Promise<StreamToResolve | undefined> {
   const needsDescription = observed.clustered || source.stream === "";
-  const backup = needsDescription ? await source.describe(context.signal).catch(unlessCancelled) : undefined;
+  const backup = needsDescription ? await source.describe(context.signal).catch(ignoreUnlessCancelled) : undefined;
   const original = source.stream || backup?.config.name;
   if (original === undefined) return undefined;
   const name = restoreName(choices.config?.name ?? original, observed, choices);

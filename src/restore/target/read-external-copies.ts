@@ -2,7 +2,7 @@ import { asRelightError } from "../../errors.ts";
 import type { StreamSource } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import { copiesIn, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import { copiesIn, ignoreUnlessCancelled, type LiveCopy } from "../plan/live-copies.ts";
 
 /** A stream in another account or domain that mirrors or sources streams of a restore. */
 export interface ExternalCopy {
@@ -40,7 +40,7 @@ export async function readExternalCopies(
       const info = await api.findStream(copy.stream);
       return info ? await copiesIn({ api, account: copy.accountName }, info, copy.isOrigin, signal) : [];
     } catch (error) {
-      unlessCancelled(error);
+      ignoreUnlessCancelled(error);
       const warning = uncheckedCopyText(`${copy.accountName}/${copy.stream}`, asRelightError(error).message);
       for (const origin of copy.origins) warnings.set(origin, [...(warnings.get(origin) ?? []), warning]);
       return [];

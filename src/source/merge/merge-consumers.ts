@@ -1,5 +1,5 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
-import { withPosition } from "../../formats/edit/edit-consumers.ts";
+import { withStartPosition } from "../../formats/edit/edit-consumers.ts";
 import {
   type ConsumerState,
   effectiveFloor,
@@ -13,7 +13,7 @@ import { systemClock } from "../../system/clock.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alignment } from "./align.ts";
 import type { ConsumerOrder, ConsumerPast, History } from "./history.ts";
-import { whyGoBack } from "./why-go-back.ts";
+import { findRewindReason } from "./why-go-back.ts";
 
 /** What a merge means for one consumer. */
 export interface MergedConsumer extends ConsumerOrder {
@@ -183,7 +183,7 @@ function mergeOne(
     repeated === 0 ||
     newer.description.config.retention === "workqueue" ||
     (!isExact && isIdle(name, state, before, stream));
-  const because = whyGoBack({
+  const because = findRewindReason({
     config,
     pending: open.count,
     keepOrder: stream.keepOrder === true,
@@ -212,7 +212,7 @@ function mergeOne(
   const liveRepeats = upcomingRepeats.difference(returning).count;
   const twice = wantedRepeats + upcomingRepeats.count + (staysAhead ? 0 : repeated);
   return [
-    { ...consumer, state: withPosition(merged, config) },
+    { ...consumer, state: withStartPosition(merged, config) },
     { ...outcome, twice, ...(liveRepeats > 0 && { liveRepeats }), ...order },
   ];
 }

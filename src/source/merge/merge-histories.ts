@@ -7,7 +7,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { SearchedStream } from "../../jetstream/ack-floor.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
-import { isLasting } from "../../jetstream/held-consumer.ts";
+import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
@@ -95,8 +95,8 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   const live = new Set(newer.consumers.map(({ name }) => name));
   const isWanted = ({ name, config }: History["consumers"][number]): boolean => {
     const isNamed = options.consumers?.has(name) === true;
-    if (relation !== "continued") return isNamed || isLasting(config);
-    return (isNamed || older.comingBack?.has(name) === true) && isLasting(config);
+    if (relation !== "continued") return isNamed || isLongLivedConsumer(config);
+    return (isNamed || older.comingBack?.has(name) === true) && isLongLivedConsumer(config);
   };
   const gone = older.consumers.filter((one) => isWanted(one) && !live.has(one.name));
   const open = await unacknowledged([...newer.consumers, ...gone], {

@@ -1,5 +1,5 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
-import { withPosition } from "../../formats/edit/edit-consumers.ts";
+import { withStartPosition } from "../../formats/edit/edit-consumers.ts";
 import { effectiveFloor } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
@@ -21,7 +21,7 @@ export function withMoves(
     const { name, config, position } = move;
     const live = consumers.get(name);
     const consumer = live ?? { name, config: { name, ...config } };
-    const state = withPosition(stateAt(consumer, ...placeOf(consumer, move, sequences)), consumer.config);
+    const state = withStartPosition(stateAt(consumer, ...placeOf(consumer, move, sequences)), consumer.config);
     consumers.set(name, { ...consumer, state });
     // The move counts from its own position, but older messages that the merge owes can put the consumer further back.
     const belowPosition = sequences.upTo(position).above(state.delivered.stream).count;

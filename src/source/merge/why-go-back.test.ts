@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { type GoBackReason, type RedeliveryCase, whyGoBack } from "./why-go-back.ts";
+import { findRewindReason, type GoBackReason, type RedeliveryCase } from "./why-go-back.ts";
 
 const usual = {
   pending: 10,
@@ -37,6 +37,6 @@ const cases: readonly (readonly [object, Partial<RedeliveryCase>, GoBackReason |
 it("MG-52: a consumer goes back where redeliveries could cost it a message or break its settings", () => {
   for (const [config, facts, reason] of cases) {
     const one = { ...usual, ...facts, config: { ack_policy: "explicit", ...config } };
-    assert.equal(whyGoBack(one), reason, JSON.stringify(one));
+    assert.equal(findRewindReason(one), reason, JSON.stringify(one));
   }
 });

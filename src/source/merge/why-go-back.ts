@@ -37,7 +37,7 @@ export const mostPending = 20_000;
 const defaultMaxAckPending = 1_000;
 
 /** Undefined if the server can deliver the missing messages as redeliveries, and will miss none. Pure. */
-export function whyGoBack(one: RedeliveryCase): GoBackReason | undefined {
+export function findRewindReason(one: RedeliveryCase): GoBackReason | undefined {
   const { config } = one;
   if (one.keepOrder) return "keep-order";
   // With `all`, the acknowledgement of a newer message would count for the old ones.

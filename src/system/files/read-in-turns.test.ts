@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { isRelightError } from "../../errors.ts";
-import { readAhead, readInTurns } from "./read-in-turns.ts";
+import { readFileAhead, readInTurns } from "./read-in-turns.ts";
 
 const readers = {
   readInTurns: (path: string) => readInTurns(path, { pieceBytes: 1_000, pieces: 3 }),
-  readAhead: (path: string) => readAhead(path, 1_000),
+  readAhead: (path: string) => readFileAhead(path, 1_000),
 };
 
 for (const [name, read] of Object.entries(readers)) {

@@ -27,7 +27,7 @@ export async function* readInTurns(path: string, { pieceBytes, pieces }: ReadInT
  * Reads the next piece of a file while the caller works on the current one. A piece is valid until the next one is
  * requested. Throws FILE_SYSTEM.
  */
-export async function* readAhead(path: string, pieceBytes: number): AsyncGenerator<Uint8Array> {
+export async function* readFileAhead(path: string, pieceBytes: number): AsyncGenerator<Uint8Array> {
   let [piece, spare] = [new Uint8Array(pieceBytes), new Uint8Array(pieceBytes)];
   const file = await opened(path);
   let reading = filled(file, path, piece, 0);

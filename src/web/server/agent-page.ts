@@ -1,10 +1,10 @@
 import type { PreparedPage } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
-import { readAccess, refuseOpenDoor } from "./access/access-settings.ts";
+import { readAccess, requireSecureAccess } from "./access/access-settings.ts";
 import { certificateWarning } from "./access/certificate-expiry.ts";
 import { agentServers } from "./agent-servers.ts";
 import { PageFront } from "./page-front.ts";
-import { addressOf, WebPage } from "./web-page.ts";
+import { WebPage, webUiUrl } from "./web-page.ts";
 
 /**
  * The page as the agent serves it. Without users it answers only those who come from the agent's own host, wherever the
@@ -13,9 +13,9 @@ import { addressOf, WebPage } from "./web-page.ts";
 export async function prepareAgentPage(settings: AgentSettings, tool: string): Promise<PreparedPage> {
   const { listen, page } = settings;
   const access = await readAccess(page);
-  if (access.users || access.proxy) refuseOpenDoor(listen.host, access);
+  if (access.users || access.proxy) requireSecureAccess(listen.host, access);
   return {
-    address: (port) => addressOf({ ...listen, port }, access),
+    address: (port) => webUiUrl({ ...listen, port }, access),
     tls: access.tls,
     certificateWarning: (nowMs) => certificateWarning(access, nowMs),
     open: (repository, view, agent) => {

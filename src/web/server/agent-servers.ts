@@ -1,5 +1,5 @@
-import { agentLogins, systemOnDemandOf, userOf } from "../../agent/agent-logins.ts";
-import { accountSettings, siteWords } from "../../agent/agent-whereabouts.ts";
+import { agentLogins, configuredSystemLogin, userOf } from "../../agent/agent-logins.ts";
+import { accountSettings, agentSiteArgs } from "../../agent/agent-whereabouts.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { openCluster } from "../../cluster/apply/open-cluster.ts";
@@ -11,7 +11,7 @@ import type { Servers } from "./changes/servers.ts";
 /** The servers of an agent's configuration. */
 export function agentServers(settings: AgentSettings, view: RepositoryView, tool: string): Servers {
   const { site } = settings;
-  const clusterWords = [...siteWords(settings), ...(site?.allAccounts ? [Flag.allAccounts] : [])];
+  const clusterWords = [...agentSiteArgs(settings), ...(site?.allAccounts ? [Flag.allAccounts] : [])];
   return {
     tool,
     repositoryOptions: view.whereabouts(null).repository,
@@ -19,7 +19,7 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
       const found = accountSettings(settings, view.facts, identity);
       const logins = site?.allAccounts
         ? agentLogins(settings)
-        : found && { users: [userOf(found)], systemOnDemand: systemOnDemandOf(settings) };
+        : found && { users: [userOf(found)], systemOnDemand: configuredSystemLogin(settings) };
       if (logins) return await openNamedAccount({ signal }, logins, { identity, purpose: "restore" });
       throw new RelightError("USAGE", `the agent has no connection to account ${identity}`, {
         hint: "Add the account's NATS context to the configuration file.",
@@ -32,7 +32,7 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
     },
     connectionOptions: (to) => {
       if (to === "cluster") return clusterWords;
-      return site?.allAccounts ? siteWords(settings) : view.whereabouts(to.account).connection;
+      return site?.allAccounts ? agentSiteArgs(settings) : view.whereabouts(to.account).connection;
     },
   };
 }

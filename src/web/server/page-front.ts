@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
 import type { AccessSettings } from "./access/access-settings.ts";
-import { Door } from "./access/door.ts";
+import { Authenticator } from "./access/door.ts";
 import type { PageLog } from "./access/watched-files.ts";
 import type { ErrorDocument, SessionDocument } from "./api.ts";
 import { EventHub } from "./http/event-hub.ts";
@@ -25,13 +25,13 @@ type Documents = (request: DocumentRequest) => Promise<unknown>;
 /** The part of the page that needs no repository: its files, signing in, events, and errors as JSON. */
 export class PageFront implements Disposable {
   readonly events: EventHub;
-  readonly #door: Door;
+  readonly #door: Authenticator;
   readonly #documents: Documents;
 
   /** `log` gets each failed sign-in, and each change of the users or the certificate. */
   constructor(access: AccessSettings, log: PageLog, documents: Documents, context: Context = {}) {
     this.events = new EventHub(context);
-    this.#door = new Door(access, log, context);
+    this.#door = new Authenticator(access, log, context);
     this.#documents = documents;
   }
 

@@ -7,7 +7,7 @@ import { asRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Clock } from "../../system/clock.ts";
-import { type AccessSettings, localAccess, refuseOpenDoor } from "./access/access-settings.ts";
+import { type AccessSettings, localAccess, requireSecureAccess } from "./access/access-settings.ts";
 import type { PageLog } from "./access/watched-files.ts";
 import type { JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
@@ -118,7 +118,7 @@ export function listenAddress(typed: string): ListenAddress {
 }
 
 /** Where people find the page. */
-export function addressOf({ host, port }: ListenAddress, { tls, proxy }: AccessSettings): string {
+export function webUiUrl({ host, port }: ListenAddress, { tls, proxy }: AccessSettings): string {
   return proxy?.href ?? `${tls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}/`;
 }
 
@@ -128,12 +128,12 @@ export async function servePage(
   { host, port }: ListenAddress,
   access: AccessSettings = localAccess,
 ): Promise<ServedPage> {
-  refuseOpenDoor(host, access);
+  requireSecureAccess(host, access);
   const { tls } = access;
   const answer: RequestListener = (request, response) => void page.handle(request, response);
   const server = await listen(answer, { host, port, tls, hint: `Choose another port with ${Flag.listen}.` });
   return {
-    address: addressOf({ host, port: server.port }, access),
+    address: webUiUrl({ host, port: server.port }, access),
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   };
 }

@@ -9,7 +9,7 @@ import { RestorePage } from "./backups/restore-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { DrillList } from "./drills/drill-list.tsx";
 import { DrillReport } from "./drills/drill-report.tsx";
-import { backgroundTicks, changes, listen } from "./live.ts";
+import { backgroundTicks, changes, subscribeToChanges } from "./live.ts";
 import { Overview } from "./overview/overview.tsx";
 import { PageHeader, type SiteStatus } from "./page-header.tsx";
 import { Pending, stateNames } from "./parts/mark.tsx";
@@ -28,7 +28,7 @@ export function App() {
     "overview",
     changes.value + backgroundTicks.value,
   );
-  useEffect(listen, []);
+  useEffect(subscribeToChanges, []);
   usePlace(path, overview !== undefined);
   const siteStatus = mustSignIn.value ? undefined : describeStatus(overview, trouble !== undefined);
   useTabTitle(path, overview?.site, siteStatus);

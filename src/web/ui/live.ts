@@ -45,7 +45,7 @@ function connect(): void {
   });
 }
 
-export function listen(): void {
+export function subscribeToChanges(): void {
   connect();
   document.addEventListener("visibilitychange", () => {
     connect();

@@ -2,7 +2,7 @@ import type { OverviewDocument, PageState } from "../server/api.ts";
 import { isConnected } from "./live.ts";
 import { Badge } from "./parts/mark.tsx";
 import { linkTo } from "./place.ts";
-import { ask } from "./server.ts";
+import { callApi } from "./server.ts";
 import { zoneName } from "./texts.ts";
 
 const views = [
@@ -69,6 +69,6 @@ export function PageHeader({ view, overview, siteStatus }: Props) {
 }
 
 async function signOut(): Promise<void> {
-  await ask("session", { method: "DELETE" });
+  await callApi("session", { method: "DELETE" });
   location.reload();
 }

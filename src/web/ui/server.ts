@@ -23,7 +23,10 @@ interface Request {
 }
 
 /** `path`: below /api/. Throws Trouble, and the signal's reason. */
-export async function ask<Document>(path: string, { method = "GET", body, signal }: Request = {}): Promise<Document> {
+export async function callApi<Document>(
+  path: string,
+  { method = "GET", body, signal }: Request = {},
+): Promise<Document> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
   const response = await fetch(`api/${path}`, { method, ...content, signal: signal ?? null }).catch(() => {

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { TroubleNote } from "./parts/mark.tsx";
-import { ask } from "./server.ts";
+import { callApi } from "./server.ts";
 import { useAction } from "./use-document.ts";
 
 export function SignIn() {
@@ -8,7 +8,7 @@ export function SignIn() {
   const [password, setPassword] = useState("");
   const { run, isRunning, trouble } = useAction();
   const signIn = async (): Promise<void> => {
-    await ask("session", { method: "POST", body: { user, password } });
+    await callApi("session", { method: "POST", body: { user, password } });
     location.reload();
   };
   return (

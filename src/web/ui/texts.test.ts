@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fullTimeText, tableSpan, timeText } from "./texts.ts";
+import { fullTimeText, shortTimeText, tableSpan } from "./texts.ts";
 
 // Times without a zone are in that of the machine, as in a browser.
 const time = (text: string): string => new Date(text).toISOString();
@@ -18,9 +18,9 @@ describe("texts of the page", () => {
 
   it("says of a time what tells it apart from now", () => {
     const now = new Date("2026-12-18T15:00:00");
-    assert.equal(timeText(time("2026-12-18T04:05:06"), now), "04:05:06");
-    assert.equal(timeText(time("2026-01-02T04:05:06"), now), "2 Jan, 04:05");
-    assert.equal(timeText(time("2025-12-18T04:05:06"), now), "18 Dec 2025");
+    assert.equal(shortTimeText(time("2026-12-18T04:05:06"), now), "04:05:06");
+    assert.equal(shortTimeText(time("2026-01-02T04:05:06"), now), "2 Jan, 04:05");
+    assert.equal(shortTimeText(time("2025-12-18T04:05:06"), now), "18 Dec 2025");
     assert.equal(fullTimeText(time("2025-12-18T04:05:06")), "18 Dec 2025, 04:05:06");
   });
 });

@@ -7,7 +7,7 @@ const months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "
 const two = (value: number): string => String(value).padStart(2, "0");
 
 /** In the browser's time zone. Of today "14:32:10", of this year "18 Dec, 14:32", else "18 Dec 2025". */
-export function timeText(time: string, now = new Date()): string {
+export function shortTimeText(time: string, now = new Date()): string {
   const at = new Date(time);
   if (at.toDateString() === now.toDateString()) return fullTimeText(time).slice(-8);
   return at.getFullYear() === now.getFullYear()
@@ -37,7 +37,7 @@ export const inOwnZone = (text: string): string =>
     .replace(span, (_, day, from, endDay = day, to) => `${day} ${from} UTC to ${endDay} ${to} UTC`)
     .replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (_, day, clock) => {
       const time = `${day}T${clock}Z`;
-      return new Date(time).toDateString() === new Date().toDateString() ? timeText(time) : fullTimeText(time);
+      return new Date(time).toDateString() === new Date().toDateString() ? shortTimeText(time) : fullTimeText(time);
     });
 
 /** A text of the server as a sentence. Names and paths at its beginning keep their case. */

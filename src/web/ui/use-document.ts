@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import { changes } from "./live.ts";
-import { ask, Trouble } from "./server.ts";
+import { callApi, Trouble } from "./server.ts";
 
 /** Shorter than the time between two refreshes, which cancel the request. */
 const silenceMs = 45_000;
@@ -34,7 +34,7 @@ export function useDocument<Document>(path: string, turn = changes.value): Loade
       if (trouble.status === 401) mustSignIn.value = true;
       setLoaded((last) => ({ path, turn, document: last?.path === path ? last.document : undefined, trouble }));
     };
-    ask<Document>(path, { signal: left.signal })
+    callApi<Document>(path, { signal: left.signal })
       .then((document) => setLoaded({ path, turn, document }), fail)
       .finally(() => clearTimeout(silence));
     return () => left.abort();

@@ -1,5 +1,5 @@
 import { messagesOf } from "../../../src/formats/message-batches.ts";
-import { byPlace, type PiecePlace, placeOf } from "../../../src/repository/packs/pack-writer.ts";
+import { byPlace, type PiecePlace, pieceLocationKey } from "../../../src/repository/packs/pack-writer.ts";
 import type { Repository } from "../../../src/repository/repository.ts";
 import { SegmentReader } from "../../../src/repository/snapshots/segment-reader.ts";
 import type { Segment } from "../../../src/repository/snapshots/stream-record.ts";
@@ -85,13 +85,14 @@ async function findNeededPieces(
   const visit = async (places: readonly PiecePlace[], isPinned: boolean): Promise<readonly PiecePlace[]> => {
     const earlier: PiecePlace[] = [];
     for (const place of places) {
-      if (metadata.has(placeOf(place))) continue;
+      if (metadata.has(pieceLocationKey(place))) continue;
       const record = await repository.readRecord(place);
       const kind = record.stream.split("_")[0] as string;
       for (const piece of [place, ...(record.pages ?? []).flatMap(({ copies }) => copies)])
-        metadata.set(placeOf(piece), piece);
+        metadata.set(pieceLocationKey(piece), piece);
       for (const segment of record.segments)
-        if (!segments.has(placeOf(segment))) segments.set(placeOf(segment), { ...segment, kind, isPinned });
+        if (!segments.has(pieceLocationKey(segment)))
+          segments.set(pieceLocationKey(segment), { ...segment, kind, isPinned });
       earlier.push(...record.before.map((backup) => backup.record));
     }
     return earlier;

@@ -1,7 +1,7 @@
-import { type LiveStream, type SwapState, stateOf } from "../../../src/restore/swap/next-step.ts";
+import { classifySwapState, type LiveStream, type SwapState } from "../../../src/restore/swap/next-step.ts";
 import { runSwap, type SwapEnd, type SwapSteps } from "../../../src/restore/swap/run-swap.ts";
 import { isSameRestore } from "../../../src/restore/swap/stream-mark.ts";
-import { hasGivenUp, planOf, type SwapFact, savedStreams } from "../../../src/restore/swap/swap-facts.ts";
+import { findPlannedFact, hasGivenUp, type SwapFact, savedStreams } from "../../../src/restore/swap/swap-facts.ts";
 import { systemClock } from "../../../src/system/clock.ts";
 import { type ModelMessage, type ModelNote, type ModelStream, type ModelWorld, markOfModel } from "./model-world.ts";
 
@@ -58,7 +58,7 @@ export class ModelRunner implements SwapSteps {
     this.#setting = setting;
     this.#name = name;
     this.#plan();
-    if (setting.notesBeginning && planOf(this.facts).work !== "none") this.#note([]);
+    if (setting.notesBeginning && findPlannedFact(this.facts).work !== "none") this.#note([]);
     void this.#run();
   }
 
@@ -110,7 +110,7 @@ export class ModelRunner implements SwapSteps {
   }
 
   async restore(): Promise<void> {
-    const state = stateOf(this.facts, this.#live);
+    const state = classifySwapState(this.facts, this.#live);
     const saved = savedStreams(this.facts).map((fact) => this.#saved.get(fact) as ModelStream);
     const content = this.#content(saved);
     if (state !== "missing") await this.#remove(state);
@@ -159,7 +159,7 @@ export class ModelRunner implements SwapSteps {
   async #run(): Promise<void> {
     const end = await runSwap({ clock: { ...systemClock, sleep: async () => {} } }, this, "swap");
     const world = this.#world;
-    const isWithdrawn = end === "given-up" && !planOf(this.facts).isContinued;
+    const isWithdrawn = end === "given-up" && !findPlannedFact(this.facts).isContinued;
     if (end === "done" || isWithdrawn) {
       await this.#request("end the entry", () => {
         world.notes = world.notes.filter((note) => !this.#known.includes(note));
@@ -201,7 +201,7 @@ export class ModelRunner implements SwapSteps {
   #content(saved: readonly ModelStream[]): Messages {
     const isPutBack = hasGivenUp(this.facts);
     if (!isPutBack && !this.#setting.keeps) return this.#returning;
-    const [first, ...rivals] = planOf(this.facts).live ? saved : [undefined, ...saved];
+    const [first, ...rivals] = findPlannedFact(this.facts).live ? saved : [undefined, ...saved];
     const start = [...(isPutBack ? [] : this.#returning), ...(first?.messages ?? [])];
     return rivals.map((one) => one?.messages ?? []).reduce(joined, start);
   }
@@ -210,7 +210,7 @@ export class ModelRunner implements SwapSteps {
     await this.#request("delete", () => {
       this.#readJournal();
       this.#readServer();
-      if (stateOf(this.facts, this.#live) !== state) throw new Error("contested");
+      if (classifySwapState(this.facts, this.#live) !== state) throw new Error("contested");
       this.facts.push({ kind: "deleting" });
       this.#world.stream = undefined;
     });
@@ -240,7 +240,7 @@ export class ModelRunner implements SwapSteps {
       stage: isTransferred ? "transferred" : stream.stage,
       differsFromPlan,
     };
-    this.states.add(stateOf(this.facts, this.#live));
+    this.states.add(classifySwapState(this.facts, this.#live));
   }
 
   #note(saved: readonly Messages[]): void {

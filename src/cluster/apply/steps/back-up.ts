@@ -4,12 +4,12 @@ import type { Manifest } from "../../../formats/directory/manifest.ts";
 import { countText } from "../../../text/text.ts";
 import { consumersOf } from "../find-backups.ts";
 import { salvageStream } from "../salvage-stream.ts";
-import { accountOf, type CarriedOut, placeOf, type StepContext, streamOf } from "./step-context.ts";
+import { accountOf, type CarriedOut, type StepContext, stepBackupPath, streamOf } from "./step-context.ts";
 
 /** Backs up a stream before a step that it may not survive. Throws what the backup throws. */
 export async function backUpFirst(context: StepContext): Promise<CarriedOut> {
   const stream = streamOf(context);
-  const directory = placeOf(context);
+  const directory = stepBackupPath(context);
   const { manifest } = await backupStream(accountOf(context), {
     // While the meta group has no leader, consumers cannot be listed. A backup without the list is better than none.
     unlistedConsumers: true,
@@ -26,7 +26,7 @@ export async function backUpFirst(context: StepContext): Promise<CarriedOut> {
 
 /** Saves the messages that a stream without a leader still delivers. Throws what the salvage throws. */
 export async function salvage(context: StepContext): Promise<CarriedOut> {
-  const directory = placeOf(context);
+  const directory = stepBackupPath(context);
   const manifest = await salvageStream(accountOf(context), {
     stream: streamOf(context),
     directory,

@@ -1,14 +1,14 @@
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { versionRules } from "../../../jetstream/version-rules.ts";
-import { originsOf } from "../../../restore/plan/copying-rules.ts";
+import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import type { StepKind } from "../../plan/cluster-plan.ts";
 import { backUpFirst, salvage } from "./back-up.ts";
-import { evacuate, removePeer, removeServer, rescueMeta } from "./change-members.ts";
+import { evacuate, executeServerRemoval, removePeer, rescueMeta } from "./change-members.ts";
 import { deleteStub } from "./delete-stub.ts";
 import { moveStream } from "./move-stream.ts";
 import { restoreConsumers } from "./restore-consumers.ts";
 import { restoreLost } from "./restore-lost.ts";
-import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
+import { accountOf, type CarriedOut, type StepContext, sendStepRequest, streamOf, systemApi } from "./step-context.ts";
 import { wakeCopy } from "./wake-copy.ts";
 
 type Carrier = (context: StepContext) => Promise<CarriedOut>;
@@ -16,7 +16,8 @@ type Carrier = (context: StepContext) => Promise<CarriedOut>;
 const carriers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, Carrier>> = {
   "back-up-first": backUpFirst,
   salvage,
-  "peer-remove": (context) => (context.step.target.stream === null ? removeServer(context) : removePeer(context)),
+  "peer-remove": (context) =>
+    context.step.target.stream === null ? executeServerRemoval(context) : removePeer(context),
   "scale-down": scale,
   "scale-up": scale,
   "step-down": stepDown,
@@ -33,7 +34,7 @@ const carriers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, 
  * Carries out a step once. The next probes show whether it took effect. Throws the server's error if the step is
  * refused.
  */
-export function carryOut(context: StepContext): Promise<CarriedOut> {
+export function executeStep(context: StepContext): Promise<CarriedOut> {
   const { kind, id } = context.step;
   if (kind === "wait" || kind === "ask" || kind === "add-node") {
     throw new RelightError("INTERNAL", `step ${id} cannot be run automatically`);
@@ -50,9 +51,12 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   const info = await api.streamInfo(stream);
   const { config } = info;
   const had = config.num_replicas ?? 1;
-  const answer = await ask(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
+  const answer = await sendStepRequest(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
   const mayStop =
-    had === 1 && replicas > 1 && originsOf(config).length > 0 && versionRules(api.serverVersion).scaleUpStopsCopies;
+    had === 1 &&
+    replicas > 1 &&
+    configuredOrigins(config).length > 0 &&
+    versionRules(api.serverVersion).scaleUpStopsCopies;
   const woken = mayStop ? await wakeCopy(context, info) : undefined;
   return { ...woken, evidence: [`previous num_replicas: ${had}`, answer, ...(woken?.evidence ?? [])] };
 }
@@ -69,7 +73,9 @@ export async function stepDown(context: StepContext): Promise<CarriedOut> {
   const subject =
     consumer === null ? `STREAM.LEADER.STEPDOWN.${stream}` : `CONSUMER.LEADER.STEPDOWN.${stream}.${consumer}`;
   try {
-    return { evidence: [await ask(api, subject, preferred === null ? undefined : { placement: { preferred } })] };
+    return {
+      evidence: [await sendStepRequest(api, subject, preferred === null ? undefined : { placement: { preferred } })],
+    };
   } catch (error) {
     if (isRelightError(error, "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE")) {
       return { evidence: [`step-down skipped (no leader): ${error.message}`] };
@@ -80,5 +86,7 @@ export async function stepDown(context: StepContext): Promise<CarriedOut> {
 
 async function cancelMove(context: StepContext): Promise<CarriedOut> {
   const { account } = context.step.target;
-  return { evidence: [await ask(systemApi(context), `ACCOUNT.STREAM.CANCEL_MOVE.${account}.${streamOf(context)}`)] };
+  return {
+    evidence: [await sendStepRequest(systemApi(context), `ACCOUNT.STREAM.CANCEL_MOVE.${account}.${streamOf(context)}`)],
+  };
 }

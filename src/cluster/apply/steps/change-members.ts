@@ -5,10 +5,10 @@ import { pingServers } from "../../observe/ask-servers.ts";
 import { isUnknown } from "../../state/known.ts";
 import {
   accountOf,
-  ask,
   type CarriedOut,
-  planOutdated,
+  outdatedStepError,
   type StepContext,
+  sendStepRequest,
   streamOf,
   systemApi,
 } from "./step-context.ts";
@@ -23,19 +23,24 @@ const pingMs = 700;
  * not heard from since its start. First checks again that the server does not answer: the operator may have taken an
  * hour to confirm.
  */
-export async function removeServer(context: StepContext): Promise<CarriedOut> {
+export async function executeServerRemoval(context: StepContext): Promise<CarriedOut> {
   const { server, peer } = context.step.target;
   if (server === null || peer === null)
     throw new RelightError("INTERNAL", `step ${context.step.id} does not specify a server`);
   const answers = await pingServers(context.system, { longestMs: pingMs });
-  if (isUnknown(answers)) throw planOutdated("the servers stopped responding to system account requests");
+  if (isUnknown(answers)) throw outdatedStepError("the servers stopped responding to system account requests");
   if (answers.some((answer) => answer.server.name === server))
-    throw planOutdated(`cannot remove ${server}: the server is still responding`);
+    throw outdatedStepError(`cannot remove ${server}: the server is still responding`);
   const body = context.view.rules.removesByPeerId ? { peer: "", peer_id: peer } : { peer: server };
   const codeOf = (error: unknown): unknown => (isRelightError(error, "API_ERROR") ? error.context.errCode : undefined);
   const isBusy = (error: unknown): boolean => codeOf(error) === ApiErrorCode.memberChangeInProgress;
   try {
-    const answer = await retry(context, whileBusy, () => ask(systemApi(context), "SERVER.REMOVE", body), isBusy);
+    const answer = await retry(
+      context,
+      whileBusy,
+      () => sendStepRequest(systemApi(context), "SERVER.REMOVE", body),
+      isBusy,
+    );
     return { evidence: [`${server} did not respond to a ping (responding servers: ${answers.length})`, answer] };
   } catch (error) {
     // An earlier request took effect although it was not answered.
@@ -53,7 +58,9 @@ export async function removePeer(context: StepContext): Promise<CarriedOut> {
   const { server, peer } = context.step.target;
   const { api } = accountOf(context);
   try {
-    return { evidence: [await ask(api, `STREAM.PEER.REMOVE.${streamOf(context)}`, { peer: server ?? peer })] };
+    return {
+      evidence: [await sendStepRequest(api, `STREAM.PEER.REMOVE.${streamOf(context)}`, { peer: server ?? peer })],
+    };
   } catch (error) {
     const code = isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
     const dropped = code === ApiErrorCode.peerRemapFailed && context.view.rules.streamPeerRemoveDropsAnyway;
@@ -65,7 +72,7 @@ export async function removePeer(context: StepContext): Promise<CarriedOut> {
 /** Moves everything off a living server (2.15). */
 export async function evacuate(context: StepContext): Promise<CarriedOut> {
   const { peer } = context.step.target;
-  return { evidence: [await ask(systemApi(context), "SERVER.EVACUATE", { peer: "", peer_id: peer })] };
+  return { evidence: [await sendStepRequest(systemApi(context), "SERVER.EVACUATE", { peer: "", peer_id: peer })] };
 }
 
 /**

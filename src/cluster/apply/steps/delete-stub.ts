@@ -3,23 +3,23 @@ import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
 import { keepAtOrigins } from "../../../restore/swap/keep-at-origins.ts";
-import { takeAway } from "../../../restore/swap/take-away.ts";
-import { isReleased } from "../../plan/coverage.ts";
+import { saveAndDeleteStream } from "../../../restore/swap/take-away.ts";
+import { isLossAllowed } from "../../plan/coverage.ts";
 import { isDamagedMirror } from "../../plan/damaged-mirrors.ts";
 import { isDiscard } from "../../plan/discard-stream.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { originsOfLost } from "../../plan/plan-losses.ts";
-import { isNamed } from "../../plan/plan-request.ts";
+import { isNamedByOperator } from "../../plan/plan-request.ts";
 import { knownOr } from "../../state/known.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
   accountOf,
-  ask,
   type CarriedOut,
-  keyOf,
+  outdatedStepError,
   pendingRestoreOf,
-  planOutdated,
   type StepContext,
+  sendStepRequest,
+  stepStreamKey,
   streamOf,
 } from "./step-context.ts";
 
@@ -34,7 +34,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const stub = await askStub(context);
   const willBeRestored = !isDiscard(context.step);
   if (stub.kind === "answered" && !willBeRestored)
-    throw planOutdated(`stream ${streamOf(context)} is responding again and was not deleted`);
+    throw outdatedStepError(`stream ${streamOf(context)} is responding again and was not deleted`);
   if (stub.kind === "answered" && !isReleasedAsDamaged(context) && mayHaveSomethingNew(context, stub.info))
     return await saveAndDelete(context, stub.info);
   const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
@@ -42,7 +42,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
     await keepAtOrigins(api, { name: streamOf(context), sources: livingOrigins(context).map((name) => ({ name })) });
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
   try {
-    return { evidence: [...seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
+    return { evidence: [...seen, await sendStepRequest(api, `STREAM.DELETE.${streamOf(context)}`)] };
   } catch (error) {
     if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [...seen, "the stream was already deleted"] };
     throw error;
@@ -52,14 +52,14 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
 /** Whether the operator has accepted the loss of a mirror that cannot be saved. */
 function isReleasedAsDamaged(context: StepContext): boolean {
   const { step, view } = context;
-  const isDamaged = isDamagedMirror(view.streamsByKey.get(keyOf(context)));
-  return isDamaged && isReleased(view, step.target.account ?? "", streamOf(context));
+  const isDamaged = isDamagedMirror(view.streamsByKey.get(stepStreamKey(context)));
+  return isDamaged && isLossAllowed(view, step.target.account ?? "", streamOf(context));
 }
 
 /** The living origins in the stream's account. An interest stream drops what it has kept for a deleted copy. */
 function livingOrigins(context: StepContext): string[] {
   const { step, view } = context;
-  const [account, key] = [step.target.account ?? "", keyOf(context)];
+  const [account, key] = [step.target.account ?? "", stepStreamKey(context)];
   return originsOfLost(view, { account, key, health: view.streamsByKey.get(key) ?? null }).flatMap((originKey) => {
     const origin = view.streamsByKey.get(originKey);
     return origin?.leader && origin.account === account && !origin.remembered?.owed ? origin.name : [];
@@ -74,7 +74,7 @@ type Stub =
 async function askStub(context: StepContext): Promise<Stub> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
-  const hasLeader = context.view.streamsByKey.get(keyOf(context))?.leader != null;
+  const hasLeader = context.view.streamsByKey.get(stepStreamKey(context))?.leader != null;
   try {
     const info = hasLeader
       ? await api.streamInfo(stream)
@@ -94,9 +94,10 @@ const heldText = ({ state }: StreamInfo): string =>
 function mayHaveSomethingNew(context: StepContext, { config, state: { messages }, cluster }: StreamInfo): boolean {
   const isCutOff = context.step.arguments.lastSeq !== null;
   if ((isCutOff && isUnopened(holderOf({ config }))) || (messages === 0 && cluster && !cluster.leader)) return false;
-  const isExpected = isCutOff || isNamed(context.view.request.words, keyOf(context)) || pendingRestoreOf(context);
+  const isExpected =
+    isCutOff || isNamedByOperator(context.view.request.words, stepStreamKey(context)) || pendingRestoreOf(context);
   if (messages === 0 || isExpected) return true;
-  throw planOutdated(
+  throw outdatedStepError(
     `expected ${streamOf(context)} to be an empty placeholder stream, but it contains ${messages} messages`,
   );
 }
@@ -106,7 +107,7 @@ async function saveAndDelete(context: StepContext, live: StreamInfo): Promise<Ca
   const config = withoutAside(live.config);
   const kept = await RecoverySafety.open(context);
   const job = { journal: kept, safety: kept.safety, session: accountOf(context) };
-  await takeAway({ signal: context.signal }, job, {
+  await saveAndDeleteStream({ signal: context.signal }, job, {
     entry: { config, backups: [] },
     live,
     isContinued: (await kept.unfinished(config.name)) !== undefined,
@@ -122,7 +123,7 @@ async function saveAndDelete(context: StepContext, live: StreamInfo): Promise<Ca
 function hasSomethingNew(context: StepContext, { state }: StreamInfo): boolean {
   const { step, view } = context;
   const { lastSeq } = step.arguments;
-  const health = view.streamsByKey.get(keyOf(context));
+  const health = view.streamsByKey.get(stepStreamKey(context));
   const backup = view.backups.get(streamOf(context))?.find(({ path }) => path === step.givesUp[0]?.backup?.backup);
   const isOld = Date.parse(state.last_ts) <= Date.parse(backup?.trace?.lastTime ?? "");
   if (state.messages > 0 && !(lastSeq !== null && state.last_seq <= lastSeq && isOld)) return true;

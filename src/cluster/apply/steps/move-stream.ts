@@ -1,11 +1,11 @@
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { ClusterInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
-import { isLed } from "../../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { clockOf } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
 import { stepLabel } from "../../plan/step-label.ts";
-import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
+import { accountOf, type CarriedOut, type StepContext, sendStepRequest, streamOf, systemApi } from "./step-context.ts";
 
 const pauseMs = 500;
 /** How long the second replica may go without progress, in ms. */
@@ -25,7 +25,9 @@ export async function moveStream(context: StepContext): Promise<CarriedOut> {
     if (info.config.num_replicas === 1 && follow) return moveByReplica(context, info);
   }
   const subject = `ACCOUNT.STREAM.MOVE.${account}.${stream}`;
-  return { evidence: [await ask(systemApi(context), subject, { server, cluster: "", domain: "", tags: [] })] };
+  return {
+    evidence: [await sendStepRequest(systemApi(context), subject, { server, cluster: "", domain: "", tags: [] })],
+  };
 }
 
 /**
@@ -42,13 +44,13 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
   const update = `STREAM.UPDATE.${config.name}`;
   const evidence = [
     "the stream was moved via a temporary second replica to preserve its consumers",
-    await ask(api, update, { ...config, num_replicas: 2 }),
+    await sendStepRequest(api, update, { ...config, num_replicas: 2 }),
   ];
   try {
     await untilNothingLacks(context, () => whatSecondLacks(api, config.name));
     await untilNothingLacks(context, async () => {
       const leader = (await api.streamInfo(config.name)).cluster?.leader;
-      if (leader === server) await ask(api, `STREAM.LEADER.STEPDOWN.${config.name}`);
+      if (leader === server) await sendStepRequest(api, `STREAM.LEADER.STEPDOWN.${config.name}`);
       return leader && leader !== server
         ? ""
         : leader
@@ -57,7 +59,7 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
     });
   } finally {
     await awaitWholeLeader({ ...context, signal: undefined }, state.last_seq);
-    evidence.push(await ask(api, update, { ...config, num_replicas: 1 }));
+    evidence.push(await sendStepRequest(api, update, { ...config, num_replicas: 1 }));
   }
   await untilNothingLacks(context, async () => {
     const { num_replicas } = (await api.streamInfo(config.name)).config;
@@ -76,12 +78,12 @@ async function awaitWholeLeader(context: StepContext, lastSequence: number): Pro
   let lack = "";
   await untilNothingLacks(context, async () => {
     const info = await api.streamInfo(stream).catch(ignoring());
-    if (!info || !isLed(info)) return lack;
+    if (!info || !isLeaderResponse(info)) return lack;
     lack =
       info.state.last_seq < lastSequence
         ? `keeping two replicas of ${stream} because its leader is missing messages`
         : "";
-    if (lack !== "") await ask(api, `STREAM.LEADER.STEPDOWN.${stream}`).catch(ignoring());
+    if (lack !== "") await sendStepRequest(api, `STREAM.LEADER.STEPDOWN.${stream}`).catch(ignoring());
     return lack;
   });
 }

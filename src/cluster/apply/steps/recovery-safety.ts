@@ -13,10 +13,10 @@ import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../../../restore/j
 import type { SwapSafety } from "../../../restore/swap/swap-safety.ts";
 import { directorySources } from "../../../source/directory-source.ts";
 import { countText } from "../../../text/text.ts";
-import { originsOf } from "../../plan/view.ts";
+import { originStreamKeys } from "../../plan/view.ts";
 import { withMeanwhile, withSnapshot } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
-import { accountOf, keyOf, pendingRestoreOf, placeOf, type StepContext } from "./step-context.ts";
+import { accountOf, pendingRestoreOf, type StepContext, stepBackupPath, stepStreamKey } from "./step-context.ts";
 
 /** A smaller stream is saved once, while it is blocked. That takes less time than two snapshots. */
 const largeBytes = 8 * 1024 * 1024;
@@ -40,7 +40,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
 
   private constructor(context: StepContext, repository: Repository | undefined, journal: SwapJournal | undefined) {
     const [session, { tool }] = [accountOf(context), context];
-    const place = { take: async () => placeOf(context, "meanwhile"), release: async () => {} };
+    const place = { take: async () => stepBackupPath(context, "meanwhile"), release: async () => {} };
     const directories = inDirectories(session, { tool, place, unlistedConsumers: true });
     const snapshots = repository ? [this.#untilFailure(inRepository(session, { repository, tool }))] : [];
     this.#context = context;
@@ -166,8 +166,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
 function followsBackup(context: StepContext, { messages, firstSequence, firstTime }: ArchiveFacts): boolean {
   const { step, view } = context;
   const backup = step.givesUp[0]?.backup;
-  const health = view.streamsByKey.get(keyOf(context));
-  const isOriginLost = (health ? originsOf(health) : []).some((key) => view.memory.get(key)?.owed != null);
+  const health = view.streamsByKey.get(stepStreamKey(context));
+  const isOriginLost = (health ? originStreamKeys(health) : []).some((key) => view.memory.get(key)?.owed != null);
   if (!backup || messages === 0 || step.arguments.newer === "keep" || isOriginLost) return false;
   return firstSequence > backup.lastSeq || Date.parse(firstTime ?? "") <= Date.parse(backup.takenAt);
 }

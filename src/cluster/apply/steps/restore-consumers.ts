@@ -22,12 +22,12 @@ import { knownOr } from "../../state/known.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
 import { warningMark } from "../recovery-request.ts";
 import { faultChecks } from "./restore-lost.ts";
-import { accountOf, type CarriedOut, keyOf, type StepContext, streamOf } from "./step-context.ts";
+import { accountOf, type CarriedOut, type StepContext, stepStreamKey, streamOf } from "./step-context.ts";
 
 /** Restores the positions that a stream's consumers have lost, as `relight undo --consumer` does. Throws what that throws. */
 export async function restoreConsumers(context: StepContext): Promise<CarriedOut> {
   const { view, step, snapshots } = context;
-  const stream = view.streamsByKey.get(keyOf(context));
+  const stream = view.streamsByKey.get(stepStreamKey(context));
   if (!stream || !snapshots) {
     throw new RelightError("RESTORE_REFUSED", `step "${stepLabel(step.id)}" requires a writable repository`, {
       hint: "Rerun the recovery against the current state of the repository.",
@@ -75,7 +75,7 @@ async function findLateLosses(
   repository: Repository,
   planned: readonly LostPosition[],
 ): Promise<readonly ManualCheck[]> {
-  const key = keyOf(context);
+  const key = stepStreamKey(context);
   const accidents = await Accidents.open(repository, accountOf(context));
   const { former } = await accidents.ofConsumers(await findLastBackup(context, repository));
   return former
@@ -95,7 +95,7 @@ async function chooseUndo(
   { name, intactAt }: LostPosition,
 ): Promise<ConsumerUndo | undefined> {
   const session = accountOf(context);
-  const consumers = context.view.streamsByKey.get(keyOf(context))?.seen?.consumers ?? [];
+  const consumers = context.view.streamsByKey.get(stepStreamKey(context))?.seen?.consumers ?? [];
   const live = knownOr(consumers, []).find((consumer) => consumer.name === name)?.progress;
   const choose = async (at: Date | undefined): Promise<ConsumerUndo | undefined> =>
     (await chooseConsumer(repository, session, entry, { name, at }).catch(ignoring("CONSUMER_NOT_FOUND")))?.undo;
@@ -117,7 +117,7 @@ const notInBackup = (key: string, { name, text, position }: LostPosition): Manua
 
 async function runUndo(context: StepContext, repository: Repository, undo: ConsumerUndo): Promise<CarriedOut> {
   const session = accountOf(context);
-  const key = keyOf(context);
+  const key = stepStreamKey(context);
   const request = { purpose: "undo", snapshot: "latest", streams: [streamOf(context)], consumer: undo.name } as const;
   const chosen = await chooseBackups(repository, session, request);
   const [result] = await restoreWithoutWaiting(session, {

@@ -8,7 +8,7 @@ import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { deliveryLines, moveText } from "../../../restore/merge/report/move-lines.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
-import { originsOf } from "../../../restore/plan/copying-rules.ts";
+import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
@@ -34,11 +34,11 @@ import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
   accountOf,
-  ask,
   type CarriedOut,
-  keyOf,
   pendingRestoreOf,
   type StepContext,
+  sendStepRequest,
+  stepStreamKey,
   streamOf,
 } from "./step-context.ts";
 
@@ -59,7 +59,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
   const isMirrored = view.copies
-    .get(keyOf(context))
+    .get(stepStreamKey(context))
     ?.some(({ account, settings }) => settings?.mirror && account === step.target.account);
   let target = await context.target?.();
   if (newer === null && !unfinished && !isMirrored && sources.length === 1) {
@@ -74,7 +74,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       return {
         evidence: [...evidence, ...notes.map((text) => warningMark + text)],
         loss: lossOf(context, result, sources),
-        checks: faultChecks(keyOf(context), result),
+        checks: faultChecks(stepStreamKey(context), result),
       };
     }
     target = await observeAgain(context);
@@ -87,16 +87,17 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     choices: { config, ifExists: "merge", endsLoss: true },
     mergeSafety: safety,
   });
-  const [known, { renumbered, moved } = {}] = [view.memory.get(keyOf(context)), result?.plan?.merge];
+  const [known, { renumbered, moved } = {}] = [view.memory.get(stepStreamKey(context)), result?.plan?.merge];
   const skipped = known && skippedText(known, { by: renumbered?.by, moved: moved?.moves.map(({ name }) => name) });
   const evidence = [...evidenceOf(result, backup), ...(skipped ? [warningMark + skipped] : []), ...safety.evidence];
   const loss = lossOf(context, result, sources);
-  const checks = faultChecks(keyOf(context), result);
+  const checks = faultChecks(stepStreamKey(context), result);
   const hadStub = newer !== null || Boolean(unfinished?.saved.length);
-  if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss, checks };
+  if (!hadStub || !result?.plan || configuredOrigins(result.plan.config).length === 0)
+    return { evidence, loss, checks };
   // What it has copied again has taken the place of the backup's messages, which is no loss.
   const at = currentDate(context).toISOString();
-  await context.note((ledger) => withMerged(ledger, keyOf(context), at));
+  await context.note((ledger) => withMerged(ledger, stepStreamKey(context), at));
   const repeats = result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [];
   return { evidence, loss, checks: [...checks, ...repeats] };
 }
@@ -154,7 +155,7 @@ async function restore(
         context.say("verified on the leader, waiting for the other replicas to catch up");
     },
   });
-  if (result && watchOf(result)) context.watched?.push({ ...result, stream: keyOf(context) });
+  if (result && watchOf(result)) context.watched?.push({ ...result, stream: stepStreamKey(context) });
   return result;
 }
 
@@ -166,8 +167,8 @@ function lossOf(
   if (!result?.lossReport || !result.plan) return undefined;
   const { config, merge } = result.plan;
   // The later backups of a stream that went back have none of its lost messages.
-  const hasOtherSources = sources.length > 1 && context.view.memory.get(keyOf(context))?.loss === undefined;
-  const isRefilled = originsOf(config).length > 0 || Boolean(merge?.fromCopies.length) || hasOtherSources;
+  const hasOtherSources = sources.length > 1 && context.view.memory.get(stepStreamKey(context))?.loss === undefined;
+  const isRefilled = configuredOrigins(config).length > 0 || Boolean(merge?.fromCopies.length) || hasOtherSources;
   // The sequences of a stream that went on show what came after its backup.
   const isCounted = merge?.found === "continued" && merge.returning.messages > 0;
   return { report: result.lossReport, isRefilled, knowsGap: Boolean(config.mirror || config.sealed) || isCounted };
@@ -258,7 +259,7 @@ async function freeOrphanedName(context: StepContext): Promise<boolean> {
   const stream = streamOf(context);
   if (await api.findStream(stream)) return false;
   context.say("deleting a stale stream assignment that is blocking the restore");
-  await ask(api, `STREAM.DELETE.${stream}`).catch(ignoring("STREAM_NOT_FOUND"));
+  await sendStepRequest(api, `STREAM.DELETE.${stream}`).catch(ignoring("STREAM_NOT_FOUND"));
   // The server answers before the deletion has reached all servers.
   await pause(context, 2_000);
   return true;

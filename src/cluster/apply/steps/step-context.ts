@@ -72,7 +72,7 @@ const answerMs = 4_000;
  * Sends one JetStream API request. A missing answer is not an error, since the next probe shows whether the request
  * took effect. Throws API errors such as API_ERROR. Nothing was changed then.
  */
-export async function ask(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
+export async function sendStepRequest(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
   try {
     await api.request(subject, body, { timeoutMs: answerMs });
     return `${api.prefix}.${subject} succeeded`;
@@ -101,7 +101,7 @@ export function streamOf({ step }: StepContext): string {
 }
 
 /** The directory for a new backup. Each has its own, because an older backup may be the better copy. */
-export function placeOf(context: StepContext, what: string = context.step.kind): string {
+export function stepBackupPath(context: StepContext, what: string = context.step.kind): string {
   const time = timestamp(context).replace(/[-:]|\.\d+/g, "");
   const path = join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
   let free = path;
@@ -110,13 +110,13 @@ export function placeOf(context: StepContext, what: string = context.step.kind):
 }
 
 /** "APP/ORDERS": the step's stream. */
-export const keyOf = ({ step: { target } }: StepContext): string => `${target.account}/${target.stream}`;
+export const stepStreamKey = ({ step: { target } }: StepContext): string => `${target.account}/${target.stream}`;
 
 /** The pending restore in the ledger for the step's stream, as of the plan. Null: none. */
 export const pendingRestoreOf = (context: StepContext): PendingRestore | null =>
-  context.view.memory.get(keyOf(context))?.owed ?? null;
+  context.view.memory.get(stepStreamKey(context))?.owed ?? null;
 
 /** The error for a step that was not carried out because something differs from the plan. */
-export function planOutdated(text: string): RelightError {
+export function outdatedStepError(text: string): RelightError {
   return new RelightError("PLAN_OUTDATED", text);
 }

@@ -7,7 +7,7 @@ import { createStream, purgeStream } from "../../../../test/support/stream-setup
 import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import { versionRules } from "../../../jetstream/version-rules.ts";
 import { scaleUpStep } from "../../plan/plan-scale-ups.ts";
-import { carryOut } from "./carry-out.ts";
+import { executeStep } from "./carry-out.ts";
 import type { StepContext } from "./step-context.ts";
 
 // Adding replicas stops copies mostly on a busy machine, so the requests are checked too.
@@ -39,7 +39,7 @@ describe("copies that get their replicas back", () => {
       const carried = await Promise.all(
         [...names, "PURGED"].map((stream) => {
           const step = scaleUpStep({ key: stream, target: { account: "A", stream }, wanted: 3, after: [], safe: true });
-          return carryOut({ step, account: cluster.session } as StepContext);
+          return executeStep({ step, account: cluster.session } as StepContext);
         }),
       );
       await publishAll(nc, [{ subject: "in" }]);

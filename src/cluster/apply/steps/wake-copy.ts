@@ -2,9 +2,9 @@ import { asRelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { sourcePositions } from "../../../jetstream/copies/source-positions.ts";
-import { onceKnown } from "../../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../../jetstream/once-known.ts";
 import { awaitQuorum, mergeWait, replicasBehind } from "../../../restore/plan/replicas-behind.ts";
-import { accountOf, ask, type CarriedOut, keyOf, type StepContext } from "./step-context.ts";
+import { accountOf, type CarriedOut, type StepContext, sendStepRequest, stepStreamKey } from "./step-context.ts";
 
 /**
  * Gives a copy a new leader, because new replicas can stop it without a sign.
@@ -15,15 +15,15 @@ export async function wakeCopy(context: StepContext, before: StreamInfo): Promis
   const leave = (obstacle: string): CarriedOut => {
     const stepDown = shellCommand`nats stream cluster step-down ${name}`;
     const text =
-      `${keyOf(context)} may have stopped mirroring or sourcing after it was scaled up. Leader step-down was ` +
+      `${stepStreamKey(context)} may have stopped mirroring or sourcing after it was scaled up. Leader step-down was ` +
       `skipped: ${obstacle}`;
     const hint = `If new messages from the origin streams do not arrive, run: ${stepDown}`;
-    return { evidence: [], checks: [{ step: `ask:copy:${keyOf(context)}`, text, hint }] };
+    return { evidence: [], checks: [{ step: `ask:copy:${stepStreamKey(context)}`, text, hint }] };
   };
   try {
     const obstacle = await obstacleToNewLeader(context, before);
     if (obstacle !== undefined) return leave(obstacle);
-    const answer = await ask(accountOf(context).api, `STREAM.LEADER.STEPDOWN.${name}`);
+    const answer = await sendStepRequest(accountOf(context).api, `STREAM.LEADER.STEPDOWN.${name}`);
     return { evidence: [`${answer} (a new leader resumes mirroring or sourcing, which can stall after a scale-up)`] };
   } catch (error) {
     return leave(asRelightError(error).message);
@@ -37,7 +37,7 @@ async function obstacleToNewLeader(context: StepContext, { config, state }: Stre
   if (await replicasBehind(api, config.name, mergeWait(state.bytes), context))
     return "the replicas are still catching up";
   // A new leader knows only from the stream's messages how far each source has got.
-  const info = await onceKnown(api, () => api.streamInfo(config.name), context);
+  const info = await retryUntilFound(api, () => api.streamInfo(config.name), context);
   const positions = await sourcePositions(api, info, config.sources ?? [], context.signal);
   if ([...positions.values()].every(({ isExact }) => isExact)) return undefined;
   return "a new leader could copy deleted messages again";

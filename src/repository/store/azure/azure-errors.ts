@@ -27,7 +27,7 @@ const reasons: Readonly<Record<string, Reason>> = {
 /** Azure refuses these although it knows who asks. */
 const notPermitted = /^(?:Authorization(?:Permission|ResourceType)Mismatch|UnauthorizedBlobOverwrite)$/;
 
-export const serverOf = ({ endpoint = "http://127.0.0.1:10000", source }: AzureAccount): Server => ({
+export const azureServer = ({ endpoint = "http://127.0.0.1:10000", source }: AzureAccount): Server => ({
   origin: new URL(endpoint).origin,
   product: "Azure Blob Storage",
   setting: source,
@@ -40,7 +40,7 @@ export function azureFailure(cause: unknown, account: AzureAccount): RemoteFailu
   const words = [code || status, status === undefined || code === "" ? "" : firstLine(message)]
     .filter(Boolean)
     .join(": ");
-  const server = serverOf(account);
+  const server = azureServer(account);
   const reason = reasons[code];
   if (reason) return new RemoteFailure(reason, words);
   if (code === "BlobArchived" || code === "BlobBeingRehydrated") return new RemoteFailure("archived", "Archive");

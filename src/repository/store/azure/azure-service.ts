@@ -19,7 +19,7 @@ import type { ArchiveState, ByteRange } from "../store.ts";
 import type { AzureAccount } from "./azure-account.ts";
 import { containerClient } from "./azure-client.ts";
 import { deleteBlob, immutabilityHint, isMarker } from "./azure-deletions.ts";
-import { azureFailure, serverOf } from "./azure-errors.ts";
+import { azureFailure, azureServer } from "./azure-errors.ts";
 
 const dayMs = 24 * 3_600_000;
 
@@ -173,7 +173,7 @@ export class AzureService implements RemoteService {
   }
 
   #foreign(): RemoteFailure {
-    return foreignAnswer(serverOf(this.#account));
+    return foreignAnswer(azureServer(this.#account));
   }
 }
 

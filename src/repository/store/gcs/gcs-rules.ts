@@ -2,7 +2,7 @@ import type { BucketMetadata } from "@google-cloud/storage";
 import type { BucketRule } from "../bucket-rules.ts";
 
 /** A bucket's lifecycle. Objects of every storage class can be read at once, so only deletions matter. Pure. */
-export function rulesIn({ lifecycle }: BucketMetadata): readonly BucketRule[] {
+export function parseBucketRules({ lifecycle }: BucketMetadata): readonly BucketRule[] {
   return (lifecycle?.rule ?? []).flatMap(({ action, condition }, at): readonly BucketRule[] => {
     const { isLive, numNewerVersions, daysSinceNoncurrentTime, noncurrentTimeBefore, matchesPrefix = [""] } = condition;
     // Relight's objects have no custom time, and no suffix.

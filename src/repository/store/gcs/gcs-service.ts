@@ -20,7 +20,7 @@ import {
 import type { ByteRange } from "../store.ts";
 import type { GcsClient } from "./gcs-client.ts";
 import { gcsFailure } from "./gcs-errors.ts";
-import { rulesIn } from "./gcs-rules.ts";
+import { parseBucketRules } from "./gcs-rules.ts";
 
 interface Listing {
   readonly kind?: string;
@@ -137,7 +137,7 @@ export class GcsService implements RemoteService {
     const known = { maker: "Google Cloud Storage", prefix };
     try {
       const settings = await this.#settings(signal);
-      return { ...known, keepsVersions: settings.versioning?.enabled === true, rules: rulesIn(settings) };
+      return { ...known, keepsVersions: settings.versioning?.enabled === true, rules: parseBucketRules(settings) };
     } catch (error) {
       if (this.failureOf(error).reason !== "permission") throw error;
       const { objects } = await this.list(

@@ -10,7 +10,7 @@ const slowLink = 64 * 1024;
 const sizeClass = (bytes: number): number => Math.ceil(Math.log2(Math.max(1, bytes / slowLink)));
 
 /** Learns how long a store is silent before it answers, so that a slow link is not taken for a lost request. */
-export class Patience {
+export class AdaptiveTimeout {
   /** By size class: the longest recent silence. */
   readonly #usualMs = new Map<number, number>();
 

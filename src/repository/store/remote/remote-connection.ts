@@ -3,7 +3,7 @@ import type { Clock } from "../../../system/clock.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
 import type { RetryOptions } from "../store-kind.ts";
 import { Backoff, defaultRetryTimeoutMs } from "./backoff.ts";
-import { Patience } from "./patience.ts";
+import { AdaptiveTimeout } from "./patience.ts";
 import { type Reason, RemoteFailure, type RemoteService } from "./remote-service.ts";
 import { type Attempt, type Transfer, WatchedAttempt } from "./watched-attempt.ts";
 
@@ -28,7 +28,7 @@ export class RemoteConnection {
   readonly #retryTimeoutMs: number;
   readonly #idleMs: number;
   readonly #clock: Clock;
-  readonly #patience = new Patience();
+  readonly #patience = new AdaptiveTimeout();
   #service: Promise<RemoteService> | undefined;
   #hasWorked = false;
 

@@ -1,6 +1,6 @@
 import { systemClock } from "../../../system/clock.ts";
 import type { ByteRange, ObjectVersion, Pace, PickVersions, StoredObject, StoreHistory } from "../store.ts";
-import { folderOf, isWrittenOnce, originalOf } from "../versions.ts";
+import { findOriginalVersion, folderOf, isWrittenOnce } from "../versions.ts";
 import type { FindBetter, Listing, RemoteBucket } from "./remote-bucket.ts";
 import { type ListedObject, type Lock, RemoteFailure, unlessReason } from "./remote-service.ts";
 
@@ -60,7 +60,7 @@ export class RemoteHistory implements StoreHistory {
     // The folders of leases are left out, and so is the old part of the log: their old versions pile up.
     for (const [folder, [first]] of Map.groupBy(objects, ({ name }) => folderOf(name))) {
       for await (const versions of this.#versions(folder, folder.endsWith("logs/") ? first?.name : undefined)) {
-        const original = originalOf(versions);
+        const original = findOriginalVersion(versions);
         if (!original || !originals.has(original.name)) continue;
         originals.set(original.name, withoutPage({ ...original, isOverwritten: original !== versions.at(-1) }));
       }
@@ -98,7 +98,7 @@ export class RemoteHistory implements StoreHistory {
     if (!isWrittenOnce(name)) return undefined;
     const listed = await Array.fromAsync(this.#versions(name)).catch(unlessReason("permission"));
     const versions = listed?.find(([one]) => one?.name === name) ?? [];
-    const original = originalOf(versions)?.version;
+    const original = findOriginalVersion(versions)?.version;
     return original === (read ?? versions.at(-1)?.version) ? undefined : original;
   }
 

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../system/clock.ts";
 import type { Pace } from "../store.ts";
-import type { Patience } from "./patience.ts";
+import type { AdaptiveTimeout } from "./patience.ts";
 import { RemoteFailure, type RemoteService } from "./remote-service.ts";
 
 export interface Attempt {
@@ -19,7 +19,7 @@ export interface Transfer {
 export interface Watch extends Transfer {
   readonly service: RemoteService;
   readonly clock: Clock;
-  readonly patience: Patience;
+  readonly patience: AdaptiveTimeout;
   /** The attempt is given up when nothing has moved for this long. */
   readonly idleMs: number;
 }

@@ -89,11 +89,11 @@ export const isUnsupported = (error: unknown): boolean =>
   (error as Failure).name !== "NoSuchBucket";
 
 /** R2 and the S3 API of Google name a lock. Amazon says "AccessDenied". */
-export const isLocked = (error: unknown): boolean =>
+export const isObjectLockError = (error: unknown): boolean =>
   /^(?:ObjectLocked|RetentionPolicyNotMet|ObjectUnderActiveHold)/.test((error as Failure).name);
 
 /** The server keeps an object that it was asked to delete. A refusal of the whole account is more than that. */
-export const isKept = (error: unknown): boolean =>
+export const isRetainedObjectError = (error: unknown): boolean =>
   [400, 403, 405, 409, 423].includes(statusOf(error) ?? 0) &&
   isDeclined(error) &&
   !isForeign(error as Failure) &&
@@ -181,7 +181,7 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     const hint = "Set --s3-addressing (`s3_addressing` in the configuration file) to virtual.";
     return failure("unusable", `${endpoint} requires virtual-hosted addressing (${name}: ${message})`, hint);
   }
-  if (isLocked(error)) return failure("locked", `the object is locked (${name})`);
+  if (isObjectLockError(error)) return failure("locked", `the object is locked (${name})`);
   if (status === 412) return failure("exists", `${name}: ${message}`);
   if (status === 416) return failure("past the end", `${name}: ${message}`);
   if (name === "InvalidObjectState") {

@@ -1,7 +1,7 @@
 import type { ObjectLockMode, ObjectLockRetention } from "@aws-sdk/client-s3";
 import type { Lock, LockSigns, ObjectKey, OriginalKey } from "../remote/remote-service.ts";
 import type { S3Call } from "./s3-client.ts";
-import { isDeclined, isKept, isUnsupported, statusOf } from "./s3-errors.ts";
+import { isDeclined, isRetainedObjectError, isUnsupported, statusOf } from "./s3-errors.ts";
 import { isVersionId } from "./s3-listings.ts";
 import { headObject } from "./s3-reads.ts";
 
@@ -58,7 +58,7 @@ export async function signsOfLocks(call: S3Call, key: string, spareKey: string):
   }
   // A prune deletes it if the server refuses now.
   await send(new sdk.DeleteObjectCommand({ Bucket, Key: spareKey })).catch((error: unknown) => {
-    if (!isKept(error)) throw error;
+    if (!isRetainedObjectError(error)) throw error;
   });
   return otherwise;
 }

@@ -17,7 +17,15 @@ import type { ArchiveState, ByteRange } from "../store.ts";
 import { archiveState, thaw } from "./s3-archive.ts";
 import type { S3BriefObjects } from "./s3-brief-objects.ts";
 import type { OpenClient, S3Call } from "./s3-client.ts";
-import { isDenied, isKept, isLocked, isUnsupported, otherRegion, s3Failure, statusOf } from "./s3-errors.ts";
+import {
+  isDenied,
+  isObjectLockError,
+  isRetainedObjectError,
+  isUnsupported,
+  otherRegion,
+  s3Failure,
+  statusOf,
+} from "./s3-errors.ts";
 import { listObjects, listVersions } from "./s3-listings.ts";
 import { lockObject, lockRule, signsOfLocks } from "./s3-locks.ts";
 import { getObject, headObject } from "./s3-reads.ts";
@@ -87,7 +95,7 @@ export class S3Service implements RemoteService {
     if (upload.purpose !== "trial") return;
     await writer.learn(() =>
       brief.put(call, key, upload).catch((error: unknown) => {
-        if (statusOf(error) !== 412 && !isLocked(error)) throw error;
+        if (statusOf(error) !== 412 && !isObjectLockError(error)) throw error;
       }),
     );
   }
@@ -95,7 +103,7 @@ export class S3Service implements RemoteService {
   async delete(key: string, signal: AbortSignal): Promise<void> {
     await this.#bucket.brief.delete(this.#call(signal), key).catch((error: unknown) => {
       const { reason, message, hint } = this.failureOf(error);
-      if (isKept(error)) {
+      if (isRetainedObjectError(error)) {
         const allow = "Grant s3:DeleteObject to this user, or wait until the object lock expires.";
         const { name, message: words } = error as Error;
         throw new RemoteFailure("locked", `${name}: ${words}`, reason === "permission" ? allow : undefined);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AccountInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import { unlimitedAccount } from "../../plan/account-limits.ts";
-import { checkAccount, checkRemoved, checkRoom, type Room } from "./check-room.ts";
+import { checkAccount, checkCapacity, checkRemoved, type Room } from "./check-room.ts";
 
 const roomOf = (config: object, first_seq: number, last_seq: number, bytes: number): Room =>
   ({
@@ -45,8 +45,8 @@ describe("the account's room after an undo", () => {
 
 it("a stream with one large message that has grown to its limit was not full before", () => {
   const config = { discard: "new", max_bytes: 4_000 };
-  assert.equal(checkRoom(roomOf(config, 1, 6, 3_566), roomOf(config, 1, 7, 3_881)).faults?.length, 1);
-  assert.deepEqual(checkRoom(roomOf(config, 1, 7, 3_881), roomOf(config, 1, 7, 3_881)), {});
+  assert.equal(checkCapacity(roomOf(config, 1, 6, 3_566), roomOf(config, 1, 7, 3_881)).faults?.length, 1);
+  assert.deepEqual(checkCapacity(roomOf(config, 1, 7, 3_881), roomOf(config, 1, 7, 3_881)), {});
 });
 
 it("does not blame an append for what other publishers have sent", () => {

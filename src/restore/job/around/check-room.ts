@@ -21,7 +21,7 @@ export interface Room {
 const mostSubjects = 100_000;
 
 /** Never throws. */
-export async function readRoom(api: JetStreamApi, info: StreamInfo): Promise<Room> {
+export async function readCapacity(api: JetStreamApi, info: StreamInfo): Promise<Room> {
   const { config, state } = info;
   const [most, subjects] = [limitOf(config.max_msgs_per_subject), state.num_subjects ?? 0];
   if (!Number.isFinite(most) || state.messages - subjects < most - 1) return { info, fullSubjects: 0 };
@@ -36,7 +36,7 @@ export async function readRoom(api: JetStreamApi, info: StreamInfo): Promise<Roo
 }
 
 /** Whether the stream still takes messages. What was full before is not this restore's doing. Pure. */
-export function checkRoom(before: Room, now: Room): Partial<Findings> {
+export function checkCapacity(before: Room, now: Room): Partial<Findings> {
   const { config, state } = now.info;
   const { name } = config;
   if (config.discard !== "new") return {};

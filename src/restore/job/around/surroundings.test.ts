@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { unlimitedAccount } from "../../plan/account-limits.ts";
 import { keptForCopiesWarnings, republishTargets } from "../../plan/receiving-streams.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
-import { checkSurroundings, noteSurroundings } from "./surroundings.ts";
+import { checkDependents, recordDependents } from "./surroundings.ts";
 
 const streamWith = (name: string, subject: string): StreamInfo =>
   ({ config: { name, subjects: [subject] }, state: { consumer_count: 0 } }) as unknown as StreamInfo;
@@ -33,7 +33,7 @@ describe("the surroundings of a stream", () => {
   it("are unknown, and neither fine nor wrong, if the streams cannot be listed", async () => {
     const [api, info] = [{ accountInfo: async () => unlimitedAccount } as JetStreamApi, streamWith("S", "s")];
     const after = { plan: { stream: "S" } as RestorePlan, info, patience: { leftMs: 0 } };
-    const { faults, notes } = await checkSurroundings({}, api, await noteSurroundings(api, info, undefined), after);
+    const { faults, notes } = await checkDependents({}, api, await recordDependents(api, info, undefined), after);
     assert.deepEqual(faults, []);
     assert.match(notes.join(), /cannot check whether other streams copy/);
   });

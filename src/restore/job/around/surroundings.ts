@@ -2,18 +2,18 @@ import { ignoring } from "../../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Context } from "../../../system/context.ts";
-import { consumerNames } from "../../plan/consumer-names.ts";
+import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../../plan/fault.ts";
 import { type Reach, receivingStreams, republishingInto, staleReadFaults } from "../../plan/receiving-streams.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import { originNames } from "../../plan/schedule.ts";
 import { isListening, isReader } from "../../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies, checkOvertaken } from "./check-copies.ts";
-import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
+import { checkAccount, checkAppended, checkCapacity, checkRemoved, type Room, readCapacity } from "./check-room.ts";
 import { type Blocked, checkSender } from "./check-sender.ts";
 
 /** What depends on a live stream, before a restore changes it. */
-export interface Surroundings {
+export interface Dependents {
   readonly own: Room;
   /** Undefined if it cannot be read. */
   readonly account: AccountInfo | undefined;
@@ -38,20 +38,20 @@ interface Changed {
 }
 
 /** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
-export async function noteSurroundings(
+export async function recordDependents(
   api: JetStreamApi,
   stream: StreamInfo,
   streams: readonly StreamInfo[] | undefined,
-): Promise<Surroundings> {
+): Promise<Dependents> {
   const { config, state } = stream;
   const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
   return {
-    own: await readRoom(api, stream),
+    own: await readCapacity(api, stream),
     account: await api.accountInfo().catch(ignoring()),
     consumers: listed?.consumers.filter(isReader),
     copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
     senders: republishingInto(stream, streams ?? []),
-    rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readRoom(api, one)),
+    rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readCapacity(api, one)),
   };
 }
 
@@ -59,26 +59,30 @@ export async function noteSurroundings(
  * Asks the server what has become of a changed stream's surroundings: is each consumer there, is each copy moving, and can
  * the stream take a message? It publishes nothing, and never throws.
  */
-export async function checkSurroundings(
+export async function checkDependents(
   context: Context,
   api: JetStreamApi,
-  before: Surroundings,
+  before: Dependents,
   { plan, info, blocked, reach, patience }: Changed,
 ): Promise<Findings> {
   const roomOf = async (other: Room): Promise<Partial<Findings>> => {
     const { name } = other.info.config;
     const found = await api.findStream(name).catch(ignoring());
     if (!found) return { notes: [`cannot check whether "${name}" accepts new messages`] };
-    const now = await readRoom(api, found);
+    const now = await readCapacity(api, found);
     const areKeys = plan.keys !== undefined;
     const hasPublished = areKeys || plan.merge?.way === "append";
-    if (!hasPublished) return checkRoom(other, now);
+    if (!hasPublished) return checkCapacity(other, now);
     const further = before.rooms.map((one) => one.info).filter(({ config }) => originNames(config).includes(name));
     const ofCopies = await checkCopies(context, api, found, further, { ...patience });
-    return joinFindings([checkRoom(other, now), checkRemoved(other, now, { areKeys, ...reach?.get(name) }), ofCopies]);
+    return joinFindings([
+      checkCapacity(other, now),
+      checkRemoved(other, now, { areKeys, ...reach?.get(name) }),
+      ofCopies,
+    ]);
   };
   const { copies = [] } = before;
-  const own = await readRoom(api, info);
+  const own = await readCapacity(api, info);
   return joinFindings([
     await checkConsumers(api, before, plan),
     ...(wasDeleted(plan)
@@ -89,7 +93,7 @@ export async function checkSurroundings(
         )
       : []),
     plan.merge?.way === "append" ? checkAppended(before.own, own) : {},
-    checkRoom(before.own, own),
+    checkCapacity(before.own, own),
     before.copies
       ? {}
       : { notes: ["cannot check whether other streams copy from this stream: failed to list streams"] },
@@ -103,7 +107,7 @@ export async function checkSurroundings(
 
 const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
 
-async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: RestorePlan): Promise<Partial<Findings>> {
+async function checkConsumers(api: JetStreamApi, before: Dependents, plan: RestorePlan): Promise<Partial<Findings>> {
   if (before.consumers?.length === 0) return {};
   const now = await api.consumers(plan.stream).catch(ignoring());
   if (!before.consumers || !now) return { notes: ["cannot check for missing consumers: failed to list consumers"] };
@@ -127,13 +131,15 @@ async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: Res
       hint: "Restart the consumer's application, or recreate the consumer. Its last position is in the safety backup.",
     })),
     notes: [
-      ...(planned.length > 0 ? [`deleted ${consumerNames(planned)} with the old stream (not in the backup)`] : []),
+      ...(planned.length > 0
+        ? [`deleted ${formatConsumerNames(planned)} with the old stream (not in the backup)`]
+        : []),
       ...(ephemeral.length > 0
         ? [
-            `ephemeral ${consumerNames(ephemeral)} disappeared. Restart any client that did not unsubscribe intentionally`,
+            `ephemeral ${formatConsumerNames(ephemeral)} disappeared. Restart any client that did not unsubscribe intentionally`,
           ]
         : []),
-      ...(silent.length > 0 ? [`${consumerNames(silent)} did not respond yet (state unknown)`] : []),
+      ...(silent.length > 0 ? [`${formatConsumerNames(silent)} did not respond yet (state unknown)`] : []),
     ],
   };
 }

@@ -111,7 +111,7 @@ export function parseNote(text: string): PendingRestore | undefined {
 export const unfinished = new Set<PendingRestore>();
 
 /** The text to print if the process ends now. Pure. */
-export function unfinishedText(pending: Iterable<PendingRestore>): string {
+export function pendingRestoresText(pending: Iterable<PendingRestore>): string {
   return [...pending]
     .map(({ stream, before, command, note }) => {
       const what = before ? "is missing or incomplete on the server" : "may be incomplete on the server";

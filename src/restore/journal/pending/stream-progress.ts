@@ -2,7 +2,7 @@ import { isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { holderOf } from "../../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
-import { askedOn, expectEnds, judgeStream, type StreamEnds } from "../../../source/judge-stream.ts";
+import { askedOn, evaluateStream, expectEnds, type StreamEnds } from "../../../source/judge-stream.ts";
 import type { LastMessage, OriginalStream, PendingRestore } from "./pending-restore.ts";
 
 export type StreamProgress = "stands" | "missing" | "half-made";
@@ -18,7 +18,7 @@ export async function streamProgress(
     // Only a merge can tell whether the stream has all that an earlier one saved.
     if (merge || holderOf(info).kind !== "open") return "half-made";
     if (before && (await isAsBefore(api, info, before))) return "stands";
-    const verdict = await judgeStream(askedOn(api, info), expectEnds(endsOf(after)));
+    const verdict = await evaluateStream(askedOn(api, info), expectEnds(endsOf(after)));
     return verdict === "back" || verdict === "unproven" ? "stands" : "half-made";
   } catch (error) {
     if (isRelightError(error)) return undefined;
@@ -29,7 +29,7 @@ export async function streamProgress(
 /** Whether the original stream was never deleted, or was restored. */
 export async function isAsBefore(api: JetStreamApi, info: StreamInfo, before: OriginalStream): Promise<boolean> {
   const created = before.created === null ? [] : [before.created];
-  return (await judgeStream(askedOn(api, info), expectEnds({ ...endsOf(before), created }))) === "back";
+  return (await evaluateStream(askedOn(api, info), expectEnds({ ...endsOf(before), created }))) === "back";
 }
 
 /** What a note knows of a stream, for the judge. Pure. */

@@ -15,17 +15,17 @@ import { type History, readOnly } from "../../../source/merge/history.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
 import { countText } from "../../../text/text.ts";
-import { consumerNames } from "../../plan/consumer-names.ts";
+import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import type { Fault, Findings } from "../../plan/fault.ts";
 import type { StreamRestoreEvent } from "../../plan/restore-plan.ts";
 import { recreatedConsumer } from "../../send/publish/recreate-consumers.ts";
-import { findLed } from "../../swap/find-led.ts";
-import { againHint, planOutdated, withOutcome } from "../../swap/swap-errors.ts";
+import { fetchLeaderInfo } from "../../swap/find-led.ts";
+import { againHint, outdatedSwapError, withOutcome } from "../../swap/swap-errors.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
 import { AppendWindow } from "./append-window.ts";
 import { type Appending, appendedHeaders } from "./appended-message.ts";
 import { type EarlierAppends, findAppended } from "./earlier-appends.ts";
-import { type Admitted, admit, hasLimits, readHeld } from "./live-room.ts";
+import { type Admitted, admit, hasCapacityLimits, readHeld } from "./live-room.ts";
 import { type PlannedAppend, storedSize } from "./plan-append.ts";
 import { appendedAt, Receipts } from "./receipts.ts";
 import { SubjectProof } from "./subject-proof.ts";
@@ -76,7 +76,7 @@ export async function appendMessages(
     try {
       const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, proof, onBack });
       if (withoutRoom > 0) throw noRoomLeft(stream, withoutRoom);
-      return { info: (await findLed(session, stream, context)) ?? seen, notes: proof.notes, faults };
+      return { info: (await fetchLeaderInfo(session, stream, context)) ?? seen, notes: proof.notes, faults };
     } catch (error) {
       const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
       const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
@@ -117,8 +117,8 @@ async function appendWhatIsLeft(
   const { config, created } = seen;
   const stream = config.name;
   const isQueue = removesAcknowledged(config);
-  const info = await findLed(session, stream, context);
-  if (info?.created !== created || hasOtherRules(config, info.config)) throw planOutdated(stream);
+  const info = await fetchLeaderInfo(session, stream, context);
+  if (info?.created !== created || hasOtherRules(config, info.config)) throw outdatedSwapError(stream);
   using window = new AppendWindow(context, session.api, stream);
   const receipts = await Receipts.open(session, config, account, sequences.count);
   const nothing: Appended = { created, at: [], originals: [] };
@@ -142,7 +142,7 @@ async function appendWhatIsLeft(
   let [last, reserve] = [{ messages: info.state.messages, back }, 0];
   /** The limits are read just before each write, because publishers go on. */
   const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {
-    if (!hasLimits(info.config)) return { now: messages, later: [] };
+    if (!hasCapacityLimits(info.config)) return { now: messages, later: [] };
     const held = await readHeld(session.api, info.config, messages);
     const growth = held.messages - last.messages - (back - last.back);
     [last, reserve] = [{ messages: held.messages, back }, Math.max(Math.floor(reserve / 2), 2 * growth)];
@@ -190,7 +190,7 @@ async function requireReaders(
   const names = new Set(await api.consumerNames(stream));
   const gone = planned.consumers.filter(({ name, gets }) => gets > 0 && !names.has(name));
   if (gone.length === 0) return;
-  const text = `interest stream "${stream}" is missing ${consumerNames(gone)} and would discard the restored messages`;
+  const text = `interest stream "${stream}" is missing ${formatConsumerNames(gone)} and would discard the restored messages`;
   throw new RelightError("RESTORE_REFUSED", [text, ...faults.map((fault) => fault.text)].join("; "), {
     context: { stream },
     hint: "Create the stream's consumers, then retry.",

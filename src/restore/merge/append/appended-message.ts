@@ -41,7 +41,7 @@ export function appendedHeaders({ sequence, time, headers }: Message, to: Append
 }
 
 /** Undefined for a message that was not appended. Pure. */
-export function originalOf(headers: Uint8Array): Original | undefined {
+export function parseOriginalHeaders(headers: Uint8Array): Original | undefined {
   const time = parseRfc3339(fieldOf(headers, originalHeaders.time) ?? "");
   return time === undefined ? undefined : { time, sequence: Number(fieldOf(headers, originalHeaders.sequence)) };
 }

@@ -14,7 +14,7 @@ import { drain } from "../../../source/read-edited.ts";
 import type { Context } from "../../../system/context.ts";
 import type { RestoreTarget } from "../../plan/restore-plan.ts";
 import { targetStreams } from "../../plan/target-streams.ts";
-import { type Original, originalOf } from "./appended-message.ts";
+import { type Original, parseOriginalHeaders } from "./appended-message.ts";
 import { type FoundReceipts, readReceipts } from "./receipts.ts";
 
 /** What is known of the appends to one stream. */
@@ -103,7 +103,7 @@ export async function findAppended(
   const copies = new Map<bigint, number[]>();
   const noteCopies = (batch: EntryBatch): void => {
     for (const { headers } of messagesOf(batch)) {
-      const original = originalOf(headers);
+      const original = parseOriginalHeaders(headers);
       if (original) copies.set(original.time, [...(copies.get(original.time) ?? []), original.sequence]);
     }
   };

@@ -12,8 +12,8 @@ import type { RemovedAgain } from "../../../source/merge/within-limits.ts";
 import { drain } from "../../../source/read-edited.ts";
 import type { Context } from "../../../system/context.ts";
 import { spanText } from "../../../time/duration.ts";
-import { limitRefusals, withStream } from "../../plan/account-limits.ts";
-import { consumerNames } from "../../plan/consumer-names.ts";
+import { limitRefusals, withStreamUsage } from "../../plan/account-limits.ts";
+import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import { type Fault, notesWithFaults } from "../../plan/fault.ts";
 import { fullWarnings } from "../../plan/full-stream.ts";
 import { ownIdleLimit } from "../../plan/plan-lifetimes.ts";
@@ -129,7 +129,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     return { name, from, gets, twice: appendedRepeats + liveRepeats, ...(liveRepeats > 0 && { liveRepeats }) };
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
-  const notBack = `an append does not restore ${consumerNames(staysGone)} (deleted with the original stream). Only rebuilding the stream restores consumers`;
+  const notBack = `an append does not restore ${formatConsumerNames(staysGone)} (deleted with the original stream). Only rebuilding the stream restores consumers`;
   const { state } = live.info;
   const { reach } = receivers;
   const after = {
@@ -152,7 +152,9 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
       ...appendWarnings({ config, copies: copies.filter((name) => reach.get(name)?.messages !== 0), hasRollups }),
       ...expiryWarnings(comingBack, config),
       ...(staysGone.length > 0 ? [notBack] : []),
-      ...(replaced.length > 0 ? [`skipped ${consumerNames(replaced)} (subjects overlap with a newer consumer)`] : []),
+      ...(replaced.length > 0
+        ? [`skipped ${formatConsumerNames(replaced)} (subjects overlap with a newer consumer)`]
+        : []),
       ...(config.retention === "workqueue" && unwanted > 0
         ? [
             `no consumer matches ${unwanted} of the restored messages; they stay queued until a matching consumer is created`,
@@ -199,7 +201,7 @@ function roomRefusals(
     return one.code === "account-storage" ? one : [];
   });
   if (own.length > 0) return own;
-  let filled = withStream(account, config, bytes, undefined);
+  let filled = withStreamUsage(account, config, bytes, undefined);
   for (const other of growth.filter((one) => one.bytes > 0)) {
     const full = refusalsOf(other.config, other.bytes, filled).find(({ code }) => code === "account-storage");
     if (full)
@@ -209,7 +211,7 @@ function roomRefusals(
           text: `downstream stream "${other.config.name}" has no space for its copy of the messages (${full.text})`,
         },
       ];
-    filled = withStream(filled, other.config, other.bytes, undefined);
+    filled = withStreamUsage(filled, other.config, other.bytes, undefined);
   }
   return [];
 }
@@ -219,6 +221,6 @@ function expiryWarnings(comingBack: readonly ArchivedConsumer[], stream: StreamC
   return [...Map.groupBy(comingBack, (one) => ownIdleLimit(one, stream))].flatMap(([limit, alike]) =>
     limit === undefined
       ? []
-      : `the server will delete ${consumerNames(alike)} after ${spanText(limit / 1e6)} of inactivity${loss}`,
+      : `the server will delete ${formatConsumerNames(alike)} after ${spanText(limit / 1e6)} of inactivity${loss}`,
   );
 }

@@ -15,7 +15,7 @@ import type { Context } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
 import { limitsFor } from "../../plan/account-limits.ts";
 import { rawHeaders } from "../../send/publish/message-publisher.ts";
-import { findLed } from "../../swap/find-led.ts";
+import { fetchLeaderInfo } from "../../swap/find-led.ts";
 import type { Original } from "./appended-message.ts";
 
 /**
@@ -59,7 +59,7 @@ export async function readReceipts(
   session: Session,
   stream: string,
 ): Promise<FoundReceipts | undefined> {
-  const info = await findLed(session, interimNames.receipts(stream), context);
+  const info = await fetchLeaderInfo(session, interimNames.receipts(stream), context);
   if (!info) return undefined;
   const found: Appended[] = [];
   let last = undefined as Step | undefined;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
-import { decideMove, gapsOf, lastUndelivered, type MoveDecision, type MoveSituation } from "./decide-move.ts";
+import { decideMove, findDeliveryGaps, lastUndelivered, type MoveDecision, type MoveSituation } from "./decide-move.ts";
 
 const upTo = (last: number, first = 1): SequenceRanges => SequenceRanges.from([[first, last]]);
 const listOf = (set: SequenceRanges): number[] =>
@@ -22,7 +22,7 @@ const usual: MoveSituation = {
   noRedeliveries: undefined,
 };
 const fromNew = { after: 200, position: 210, delivered: 210 };
-const decide = (situation: MoveSituation): MoveDecision => decideMove(situation, gapsOf(situation));
+const decide = (situation: MoveSituation): MoveDecision => decideMove(situation, findDeliveryGaps(situation));
 
 function told(changes: Partial<MoveSituation>): object {
   const { way, position, kept, because, avoidsReset: _, ...sets } = decide({ ...usual, ...changes });

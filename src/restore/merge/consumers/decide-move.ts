@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
-import { type GoBackReason, whyGoBack } from "../../../source/merge/why-go-back.ts";
+import { findRewindReason, type GoBackReason } from "../../../source/merge/why-go-back.ts";
 
 /** One consumer that has had the name. It has acknowledged its messages after `after`, up to `position`. */
 export interface Tenure {
@@ -63,7 +63,7 @@ function reached(situation: MoveSituation): number {
 }
 
 /** The unfinished messages that consumers have passed. Only these need the consumer's filter to decide. Pure. */
-export const gapsOf = (situation: MoveSituation): SequenceRanges =>
+export const findDeliveryGaps = (situation: MoveSituation): SequenceRanges =>
   situation.sequences.upTo(reached(situation)).difference(finished(situation));
 
 /** A reset blocks no publisher, so it is preferred to a swap if it repeats at most this many acknowledged messages. */
@@ -77,7 +77,7 @@ function aboveLiveFloor({ live, sequences, isWorkQueue }: MoveSituation): Sequen
   return live && !isWorkQueue ? sequences.above(live.position).upTo(live.delivered) : new SequenceRanges();
 }
 
-/** `gaps`: those of {@link gapsOf} that match the consumer's filter. Pure. */
+/** `gaps`: those of {@link findDeliveryGaps} that match the consumer's filter. Pure. */
 export function decideMove(situation: MoveSituation, gaps: SequenceRanges): MoveDecision {
   const { cause, sequences, lastSequence, former, live, isWorkQueue } = situation;
   const isReplay = cause === "time";
@@ -153,5 +153,5 @@ export function lastUndelivered(
 function whyNoRedeliveries(situation: MoveSituation, gaps: SequenceRanges): GoBackReason | undefined {
   const { config, keepOrder, noRedeliveries } = situation;
   const certain = { startsAtFloors: false, isNew: false, mayBePurged: false, mayGetLateAcks: false };
-  return whyGoBack({ ...certain, config, pending: gaps.count, keepOrder }) ?? noRedeliveries;
+  return findRewindReason({ ...certain, config, pending: gaps.count, keepOrder }) ?? noRedeliveries;
 }

@@ -15,7 +15,7 @@ import type { ConsumerUndo } from "../../plan/choices.ts";
 import { canBeReset } from "../../send/publish/recreate-consumers.ts";
 import {
   decideMove,
-  gapsOf,
+  findDeliveryGaps,
   lastUndelivered,
   type MoveDecision,
   type MoveSets,
@@ -73,7 +73,7 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
     config,
     resetsFrom: await resetsFrom(config, ground),
   };
-  const decision = decideMove(situation, await matching(gapsOf(situation)));
+  const decision = decideMove(situation, await matching(findDeliveryGaps(situation)));
   const all = decision.missed.union(decision.again).union(decision.unsure).union(decision.skipped);
   const isEstimate = subjects.length > 0 && isTooMuch(all, stream);
   const own = isEstimate ? all : await matching(all);

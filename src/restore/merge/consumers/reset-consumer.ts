@@ -13,7 +13,7 @@ import { retry } from "../../../system/until.ts";
 import { countText } from "../../../text/text.ts";
 import type { Choices } from "../../plan/choices.ts";
 import { recreatedConsumer } from "../../send/publish/recreate-consumers.ts";
-import { planOutdated } from "../../swap/swap-errors.ts";
+import { outdatedSwapError } from "../../swap/swap-errors.ts";
 
 /** A new consumer delivers nothing until it has its position. After a kill, it starts by its deliver policy. */
 const pausedMs = 60_000;
@@ -31,9 +31,9 @@ export async function resetConsumer(
   const { name: stream } = seen.config;
   const { name, position, kept } = move;
   const now = await api.streamInfo(stream);
-  if (now.created !== seen.created || now.state.last_seq < seen.state.last_seq) throw planOutdated(stream);
+  if (now.created !== seen.created || now.state.last_seq < seen.state.last_seq) throw outdatedSwapError(stream);
   const live = await findConsumer(api, stream, name);
-  if ((live === undefined) !== (move.from === null)) throw planOutdated(stream);
+  if ((live === undefined) !== (move.from === null)) throw outdatedSwapError(stream);
   if (live && kept && live.delivered.stream_seq >= kept.least) {
     return [`consumer "${name}" had already reached the target position and was not reset`];
   }

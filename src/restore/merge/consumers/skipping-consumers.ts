@@ -1,4 +1,9 @@
-import { beforeSkipping, isAhead, isCreatedAgain, isOfApplication } from "../../../backup/loss/former-consumers.ts";
+import {
+  beforeSkipping,
+  isAhead,
+  isConsumerRecreated,
+  isOfApplication,
+} from "../../../backup/loss/former-consumers.ts";
 import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
 import { filtersOf } from "../../../jetstream/consumer-filters.ts";
 import type { FormerConsumer, StreamRecord } from "../../../repository/snapshots/stream-record.ts";
@@ -41,7 +46,7 @@ function hasSkipped(consumer: ConsumerInfo, { backup, firstReused }: SkippingCas
   const old = backup?.record.consumers.find(({ name }) => name === consumer.name);
   if (!old || firstReused === undefined || old.delivered.stream_seq < firstReused) return false;
   // With a filter, the sequences that it has passed say nothing of its deliveries.
-  if (filtersOf(consumer.config).length > 0 || isCreatedAgain(old, consumer)) return false;
+  if (filtersOf(consumer.config).length > 0 || isConsumerRecreated(old, consumer)) return false;
   const { stream_seq: reached, consumer_seq: count } = consumer.delivered;
   const deliveries = count - old.delivered.consumer_seq;
   // One that was created with a new stream has had a delivery for each sequence.

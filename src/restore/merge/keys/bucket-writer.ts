@@ -19,7 +19,7 @@ import { withoutExpectingNew } from "./entry-headers.ts";
 /** Why a write was not stored. Undefined: it was. */
 export type NotWritten = Omit<LeftKey, "key"> | undefined;
 
-export const failed = (reason: string): NotWritten => ({ outcome: "failed", reason });
+export const failedWrite = (reason: string): NotWritten => ({ outcome: "failed", reason });
 export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "modified after the plan was created" };
 
 const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
@@ -129,4 +129,4 @@ export class BucketWriter {
 }
 
 const refusalOf = (error: ApiErrorBody | undefined): NotWritten =>
-  error && failed(`rejected by the server: ${error.description ?? `error ${error.code}`}`);
+  error && failedWrite(`rejected by the server: ${error.description ?? `error ${error.code}`}`);

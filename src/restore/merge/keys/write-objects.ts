@@ -1,7 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { matchesDigest, type ObjectMeta } from "../../../archive/read/bucket-content.ts";
 import { nuidOf } from "./bucket-entry.ts";
-import { failed, type NotWritten } from "./bucket-writer.ts";
+import { failedWrite, type NotWritten } from "./bucket-writer.ts";
 import { conditionalHeaders, replacesHeader } from "./entry-headers.ts";
 import { byOrigin, type KeysRun } from "./keys-run.ts";
 import { isPlainNuid, newNuid, ObjectChunks, orphanNuids } from "./object-chunks.ts";
@@ -106,7 +106,7 @@ class ObjectWrites {
         }
       }
     });
-    for (const write of [...waiting.values()].flat()) this.#run.settle(write, failed("object chunks are missing"));
+    for (const write of [...waiting.values()].flat()) this.#run.settle(write, failedWrite("object chunks are missing"));
   }
 
   #begin(write: KeyWrite): Upload {
@@ -139,9 +139,9 @@ class ObjectWrites {
 
   async #verify({ object, nuid, hash, bytes }: Upload): Promise<NotWritten> {
     const isSame = bytes === object.size && (!object.digest || matchesDigest(object.digest, hash.digest("base64url")));
-    if (!isSame) return failed("checksum mismatch in the backed-up object");
+    if (!isSame) return failedWrite("checksum mismatch in the backed-up object");
     const isStored = (await this.chunks.count(nuid)) === object.chunks;
-    return isStored ? undefined : failed("object chunks were removed during the restore");
+    return isStored ? undefined : failedWrite("object chunks were removed during the restore");
   }
 
   async #describe({ planned, live, old }: KeyWrite, object: ObjectMeta): Promise<NotWritten> {

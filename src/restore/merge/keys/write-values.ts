@@ -1,6 +1,6 @@
 import type { Message } from "../../../formats/message-batches.ts";
 import { entryOf } from "./bucket-entry.ts";
-import { changedMeanwhile, failed } from "./bucket-writer.ts";
+import { changedMeanwhile, failedWrite } from "./bucket-writer.ts";
 import { conditionalHeaders, userHeaders } from "./entry-headers.ts";
 import { byOrigin, type KeysRun } from "./keys-run.ts";
 import { type KeyWrite, ttlField } from "./plan-keys.ts";
@@ -22,7 +22,7 @@ export function writeValues(run: KeysRun): Promise<void> {
   const sendValue = async (write: KeyWrite, message: Message): Promise<void> => {
     const entry = entryOf("key-value", message);
     if (!entry || entry.fingerprint !== write.old?.entry.fingerprint) {
-      return settle(write, failed("the value to restore changed after the plan was created"));
+      return settle(write, failedWrite("the value to restore changed after the plan was created"));
     }
     const ttl = ttlField(entry, info, serverNow(info));
     await send(write, conditionalHeaders(write.planned.revision, ttl, userHeaders(message.headers)), message.payload);

@@ -4,7 +4,7 @@ import { Flag } from "../../../hints/flag.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { capitalized, countText, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
-import { consumerNames } from "../../plan/consumer-names.ts";
+import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import { faultLines } from "../../plan/fault.ts";
 import { tailLines } from "../../plan/plan-tail.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
@@ -119,7 +119,7 @@ const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): string[] 
   ...runningWorkersLines(consumers),
   ...(waiting.length > 0
     ? [
-        `Pending pull requests on ${consumerNames(waiting.map((name) => ({ name })))} must finish first, which can take 30 s.`,
+        `Pending pull requests on ${formatConsumerNames(waiting.map((name) => ({ name })))} must finish first, which can take 30 s.`,
       ]
     : []),
 ];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchConsumer } from "../../../../test/support/sketch-consumer.ts";
-import { type ComparedConsumer, compareConsumers, withPosition } from "./compare-consumers.ts";
+import { type ComparedConsumer, compareConsumers, toComparedConsumer } from "./compare-consumers.ts";
 
 type Position = readonly [delivered: number, ackFloor: number, unacknowledged?: number];
 
@@ -89,7 +89,7 @@ describe("the comparison of consumers", () => {
   it("takes a position from the sequences of the stream, and not from those of the consumer", () => {
     const info = { ...sketchConsumer({ position: 12, deliveries: 4, waiting: 9 }), num_ack_pending: 2 };
     assert.deepEqual(
-      withPosition({ ...info, delivered: { stream_seq: 15, consumer_seq: 6 } }),
+      toComparedConsumer({ ...info, delivered: { stream_seq: 15, consumer_seq: 6 } }),
       at([15, 12, 2], "ship"),
     );
   });

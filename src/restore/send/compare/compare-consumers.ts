@@ -19,7 +19,7 @@ export interface ComparedConsumer {
   readonly position?: ConsumerPosition | undefined;
 }
 
-export const withPosition = (consumer: ConsumerInfo): ComparedConsumer => ({
+export const toComparedConsumer = (consumer: ConsumerInfo): ComparedConsumer => ({
   name: consumer.name,
   position: {
     delivered: consumer.delivered.stream_seq,

@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../../system/context.ts";
 import { type Patience, until } from "../../../system/until.ts";
-import { copiesNow, copyName, type LiveCopy, unlessCancelled } from "../../plan/live-copies.ts";
+import { copiesNow, copyName, ignoreUnlessCancelled, type LiveCopy } from "../../plan/live-copies.ts";
 import { mayRepeat } from "../../plan/plan-copies.ts";
 import type { PlannedCopy, RestoreTarget } from "../../plan/restore-plan.ts";
 
@@ -113,7 +113,7 @@ async function electAgain(context: Context, api: JetStreamApi, { config, cluster
   await api.request(`STREAM.LEADER.STEPDOWN.${config.name}`);
   await until(context, timings.stepDown, async () => {
     const asked = api.request<StreamInfo>(`STREAM.INFO.${config.name}`, undefined, { timeoutMs: 500 });
-    const leader = (await asked.catch(unlessCancelled))?.cluster?.leader;
+    const leader = (await asked.catch(ignoreUnlessCancelled))?.cluster?.leader;
     return Boolean(leader) && leader !== cluster?.leader;
   });
 }
@@ -122,7 +122,8 @@ async function electAgain(context: Context, api: JetStreamApi, { config, cluster
 export async function attachLeftSources(api: JetStreamApi, target: RestoreTarget): Promise<RestoreTarget> {
   if (!target.streams.some(({ config }) => isDetached(config))) return target;
   const attach = async (info: StreamInfo): Promise<StreamInfo> =>
-    (isDetached(info.config) && (await api.updateStream(withAllSources(info.config)).catch(unlessCancelled))) || info;
+    (isDetached(info.config) && (await api.updateStream(withAllSources(info.config)).catch(ignoreUnlessCancelled))) ||
+    info;
   return { ...target, streams: await Promise.all(target.streams.map(attach)) };
 }
 

@@ -1,7 +1,7 @@
 import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../../errors.ts";
 import { parseAck, permissionDenied, refusedSubject } from "../../../jetstream/permission-denied.ts";
-import { Silence } from "../../../jetstream/silence.ts";
+import { IdleTimer } from "../../../jetstream/silence.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { type Context, clockOf, uncancelled } from "../../../system/context.ts";
@@ -55,7 +55,7 @@ export class MessagePublisher {
   readonly #recentIds = new Map<string, number>();
   #next: number;
   #bytes = 0;
-  readonly #silence: Silence;
+  readonly #silence: IdleTimer;
   #silent = false;
   /** A message that is sent alone, because the server may take it for a duplicate. */
   #again: { readonly send: () => void; left: number } | undefined;
@@ -77,7 +77,7 @@ export class MessagePublisher {
         else this.#receive(message.subject, message.headers?.code === 503 ? undefined : message.data);
       },
     });
-    this.#silence = new Silence(silenceMs, (tooLong) => {
+    this.#silence = new IdleTimer(silenceMs, (tooLong) => {
       this.#silent = tooLong;
       this.#notify();
     });

@@ -173,7 +173,7 @@ async function fill(
     await publisher.drained();
     if (gaps > 0) {
       await api.request(`STREAM.PURGE.${name}`, { filter: interim.gapStored }, { timeoutMs: 60_000 });
-      await awaitReplicas(uncancelled(context), api, name);
+      await awaitPublishedReplicas(uncancelled(context), api, name);
     }
   } finally {
     publisher.close();
@@ -229,7 +229,7 @@ function failed(stream: string, error: unknown): unknown {
  * Waits until the replicas of a stream have caught up, and checks three times, because a replica receives a change
  * shortly before it applies it. A consumer that starts on a replica with a deleted message counts that message forever.
  */
-export async function awaitReplicas(context: Context, api: JetStreamApi, stream: string): Promise<void> {
+export async function awaitPublishedReplicas(context: Context, api: JetStreamApi, stream: string): Promise<void> {
   let inARow = 0;
   const haveCaughtUp = ({ cluster }: StreamInfo): boolean => {
     const others = cluster?.replicas ?? [];

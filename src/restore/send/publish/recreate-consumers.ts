@@ -3,13 +3,13 @@ import type { ArchiveFacts, ConsumerFacts } from "../../../formats/directory/arc
 import { adaptConsumer, withFields } from "../../../jetstream/adapt-consumer.ts";
 import { gotNoAnswer } from "../../../jetstream/api-error.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
-import { isLasting } from "../../../jetstream/held-consumer.ts";
+import { isLongLivedConsumer } from "../../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../../jetstream/server-version.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import { versionRules } from "../../../jetstream/version-rules.ts";
 import { retry } from "../../../system/until.ts";
-import { consumerNames } from "../../plan/consumer-names.ts";
+import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import type { PreparedRestore } from "../../plan/prepare-restore.ts";
 import { startWithin } from "./start-within.ts";
 
@@ -60,7 +60,7 @@ export async function recreateConsumers(
 
 export function overtakenNotes(names: readonly string[]): string[] {
   if (names.length === 0) return [];
-  const which = consumerNames(names.map((name) => ({ name })));
+  const which = formatConsumerNames(names.map((name) => ({ name })));
   return [
     `a client or a leader election reset ${which} during the restore, so there may be more duplicates than estimated`,
   ];
@@ -103,7 +103,7 @@ export async function resetToFloors(
   isChosen: (consumer: ConsumerFacts) => boolean,
 ): Promise<boolean> {
   const chosen = facts.consumers.filter(isChosen).filter(({ name, config, state }) => {
-    const isKept = isLasting(config) && plan.expected.consumers.includes(name);
+    const isKept = isLongLivedConsumer(config) && plan.expected.consumers.includes(name);
     return isKept && Boolean(state?.ack_floor.stream_seq) && canBeReset(config, api.serverVersion);
   });
   for (const { name, state } of chosen) {
@@ -125,7 +125,7 @@ export async function recreateDropped(
   const consumers = facts.consumers
     .filter(({ name }) => names.includes(name))
     .map((one) =>
-      isLasting(one.config) && canBeReset(one.config, api.serverVersion) ? { ...one, state: undefined } : one,
+      isLongLivedConsumer(one.config) && canBeReset(one.config, api.serverVersion) ? { ...one, state: undefined } : one,
     );
   await recreateConsumers(api, stream, { ...facts, consumers });
 }

@@ -5,7 +5,7 @@ import type { Repository } from "../../../repository/repository.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import type { Shard } from "../../../repository/snapshots/shard.ts";
 import { listOwn } from "../../../repository/store/object-names.ts";
-import { isRefusal } from "../../../repository/store/store.ts";
+import { isStoreRefusal } from "../../../repository/store/store.ts";
 import type { EventContext } from "../../../system/context.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
 import type { StreamRestoreResult } from "../../job/restore-result.ts";
@@ -207,7 +207,7 @@ const isFinal = ({ code, exitCode }: RelightError): boolean =>
   ["RESTORE_REFUSED", "STREAM_EXISTS", "ORIGIN_NOT_RESTORED"].includes(code) || lasting.includes(exitCode);
 
 const isUnwritable = (error: RelightError): boolean =>
-  (error.cause as NodeJS.ErrnoException | undefined)?.code === "EROFS" || isRefusal(error);
+  (error.cause as NodeJS.ErrnoException | undefined)?.code === "EROFS" || isStoreRefusal(error);
 
 const readOnly = ({ store }: Repository, cause?: RelightError): RelightError =>
   new RelightError("USAGE", `cannot write the plan for a sharded restore to ${store.address}`, {

@@ -68,7 +68,7 @@ const signInHint =
   "Create a users file with `relight web user <name> >> users`, and configure the web UI to use it. See docs/web.md.";
 
 /** Throws USAGE where others could reach the web UI without signing in, or read what goes to it and back. */
-export function refuseOpenDoor(host: string, { users, tls, proxy }: AccessSettings): void {
+export function requireSecureAccess(host: string, { users, tls, proxy }: AccessSettings): void {
   if (isLoopback(host) && !proxy) return;
   if (!users) {
     throw new RelightError(

@@ -10,7 +10,7 @@ import { isRelightError } from "../../../errors.ts";
 import { Repository } from "../../../repository/repository.ts";
 import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
 import { servePage, WebPage } from "../web-page.ts";
-import { type AccessFiles, readAccess, refuseOpenDoor } from "./access-settings.ts";
+import { type AccessFiles, readAccess, requireSecureAccess } from "./access-settings.ts";
 import { signOfProxy } from "./forwarded.ts";
 import { userLine } from "./passwords.ts";
 
@@ -138,7 +138,7 @@ describe("access to the page", () => {
   it("from other hosts needs users, and TLS", async () => {
     const refuses = (host: string, files: AccessFiles, message: RegExp): Promise<void> =>
       assert.rejects(
-        async () => refuseOpenDoor(host, await readAccess(files)),
+        async () => requireSecureAccess(host, await readAccess(files)),
         (error) => isRelightError(error, "USAGE") && message.test(error.message),
       );
     await refuses("0.0.0.0", {}, /requires authentication, because 0\.0\.0\.0 is/);
@@ -149,10 +149,10 @@ describe("access to the page", () => {
       const signIn = join(directory, "users");
       await writeFile(signIn, await userLine("alice", "correct horse"));
       await refuses("::", { signIn }, /requires TLS, because :: is/);
-      refuseOpenDoor("::", await readAccess({ signIn, behindProxy: "https://relight.example.com" }));
+      requireSecureAccess("::", await readAccess({ signIn, behindProxy: "https://relight.example.com" }));
       await writeFile(signIn, "alice:correct horse");
       await refuses("127.0.0.1", { signIn }, /users:1: invalid user entry$/);
     });
-    refuseOpenDoor("127.0.0.1", await readAccess({}));
+    requireSecureAccess("127.0.0.1", await readAccess({}));
   });
 });

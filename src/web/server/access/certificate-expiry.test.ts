@@ -5,7 +5,7 @@ import { type Clock, systemClock } from "../../../system/clock.ts";
 import { dayMs } from "../../../time/duration.ts";
 import { readAccess } from "./access-settings.ts";
 import { certificateWarning } from "./certificate-expiry.ts";
-import { Door } from "./door.ts";
+import { Authenticator } from "./door.ts";
 
 const pemPath = (name: string): string => join(import.meta.dirname, "../../../../testdata/tls", `${name}.pem`);
 const access = await readAccess({ certificate: pemPath("server"), certificateKey: pemPath("server-key") });
@@ -25,7 +25,9 @@ it("logs the warning once a day", () => {
     return () => {};
   };
   const log: string[] = [];
-  using _door = new Door(access, (text) => log.push(text), { clock: { ...systemClock, now: () => nowMs, every } });
+  using _door = new Authenticator(access, (text) => log.push(text), {
+    clock: { ...systemClock, now: () => nowMs, every },
+  });
   const counts = [0, dayMs / 2, dayMs / 2].map((elapsedMs) => {
     nowMs += elapsedMs;
     check();

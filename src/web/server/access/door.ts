@@ -14,7 +14,7 @@ import type { PageLog } from "./watched-files.ts";
 const checkEveryMs = 1_000;
 
 /** Decides who may use the web UI. */
-export class Door implements Disposable {
+export class Authenticator implements Disposable {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;
   readonly #stopChecks: (() => void) | undefined;

@@ -34,7 +34,7 @@ import { type Clock, systemClock } from "../../../system/clock.ts";
 import { countText, nameList, shortNameList, timeText } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
-import { jobSteps, keptKeys, planSteps, planWarnings, resultText, showEvent } from "./restore-steps.ts";
+import { describePlanSteps, jobSteps, keptKeys, planWarnings, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 import { showSummary } from "./show-summary.ts";
@@ -345,7 +345,7 @@ function plannedOf(
     appends: plan.merge?.mayAppend || request.append ? (request.append ?? plan.merge?.way === "append") : undefined,
     refusals: refusalsOf(plan, chosen),
     warnings: planWarnings(plan),
-    steps: planSteps(plan, account),
+    steps: describePlanSteps(plan, account),
     jobSteps: jobSteps(plan, account),
   };
 }

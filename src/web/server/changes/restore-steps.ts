@@ -13,7 +13,7 @@ const linesOf = (text: string): readonly string[] =>
   text.replaceAll(` (use ${Flag.json} for the full list)`, "").trim().split(/\n */);
 
 /** What will happen, a line each. Pure. */
-export function planSteps(plan: RestorePlan, account: string): readonly string[] {
+export function describePlanSteps(plan: RestorePlan, account: string): readonly string[] {
   const { stream, merge, keys } = plan;
   if (keys)
     return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys, true)).filter(

@@ -5,7 +5,7 @@ import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { countText, nameList, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
-import { keptKeys, planSteps, planWarnings, resultText } from "./restore-steps.ts";
+import { describePlanSteps, keptKeys, planWarnings, resultText } from "./restore-steps.ts";
 
 type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
 
@@ -41,7 +41,7 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
   const what = (plan: RestorePlan): string => {
     const isSkipped = plan.action === "skip" && !plan.keys && !plan.merge?.removedAgain.length;
     if (!isSkipped)
-      return planSteps(plan, account)
+      return describePlanSteps(plan, account)
         .map((step) => step.replace(/(?<![.:])$/, "."))
         .join(" ");
     if (plan.merge?.consumed)

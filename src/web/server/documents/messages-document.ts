@@ -12,7 +12,7 @@ import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { momentWarnings } from "../../../source/moment-warnings.ts";
-import { sourceOf } from "../../../source/repository-source.ts";
+import { toMessageSource } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { StreamReader } from "../../../source/stream-reader.ts";
 import type { MessageDocument, MessagesDocument } from "../api.ts";
@@ -49,7 +49,7 @@ export async function messagesDocument(repository: Repository, wanted: WantedMes
     const searched = newestOf(left, count);
     left = left.upTo(searched.first - 1);
     const messages: ArchivedMessage[] = [];
-    for await (const some of copiedMessages(sourceOf(reader, searched).read, { select, signal }))
+    for await (const some of copiedMessages(toMessageSource(reader, searched).read, { select, signal }))
       messages.push(...some);
     found = [...messages, ...found];
   }
@@ -80,7 +80,7 @@ async function presentValues(
   kind: BucketKind,
   { signal, warnings }: { readonly signal: AbortSignal; readonly warnings: string[] },
 ): Promise<SequenceRanges> {
-  const source = sourceOf(reader);
+  const source = toMessageSource(reader);
   const { config } = reader.record;
   const present: number[] = [];
   if (kind === "key-value") {

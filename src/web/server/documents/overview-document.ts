@@ -9,7 +9,7 @@ import { isLeafAccount } from "../../../maintenance/overview/leaf-accounts.ts";
 import { isLoadAlarm } from "../../../maintenance/overview/load-alarms.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
-import { damagedLastBackups, isRepaired } from "../../../maintenance/overview/present-damage.ts";
+import { damagedLastBackups, isDamageRepaired } from "../../../maintenance/overview/present-damage.ts";
 import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
@@ -136,7 +136,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const streams = facts.site ? rows.sort((a, b) => (shown(a) < shown(b) ? -1 : 1)) : rows;
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
   const [worst] = alarms;
-  const isWholeAgain = isRepaired(facts.newest.verification?.content.damages ?? [], facts.streams);
+  const isWholeAgain = isDamageRepaired(facts.newest.verification?.content.damages ?? [], facts.streams);
   const mayNotRestore = alarms.some(
     ({ kind }) => kind === "unreadable" || kind === "failed-drill" || (kind === "damaged" && !isWholeAgain),
   );

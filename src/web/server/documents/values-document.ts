@@ -1,12 +1,12 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../../../archive/read/message-source.ts";
 import { readValue } from "../../../archive/read/read-value.ts";
-import { isDeletion, selectionOf } from "../../../archive/read/stored-value.ts";
+import { isDeletion, selectionForValue } from "../../../archive/read/stored-value.ts";
 import { ignoring, RelightError } from "../../../errors.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { Moment } from "../../../source/choose-state.ts";
-import { sourceOf } from "../../../source/repository-source.ts";
+import { toMessageSource } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { StreamReader } from "../../../source/stream-reader.ts";
 import type { BackupPoint, ValuesDocument } from "../api.ts";
@@ -46,10 +46,10 @@ export async function valuesDocument(
     if (created !== read.created) read = { created, sequences: new SequenceRanges() };
     const unread = (await reader.sequences()).difference(read.sequences);
     read.sequences = read.sequences.union(unread);
-    const source = sourceOf(reader, unread);
+    const source = toMessageSource(reader, unread);
     const add = (message: ArchivedMessage): unknown =>
       found.set(message.time, { ...messageDocument(message, bucketKind(config)), isDeleted: isDeletion(message) });
-    for await (const some of copiedMessages(source.read, { select: selectionOf(source, { name }), signal })) {
+    for await (const some of copiedMessages(source.read, { select: selectionForValue(source, { name }), signal })) {
       for (const message of some) if (!found.has(message.time)) add(message);
     }
   }
@@ -65,7 +65,7 @@ export async function valueDownload(
 ): Promise<Download> {
   const { content } = await readValue(
     { signal },
-    sourceOf(await openAt(repository, stream, { snapshot: "latest", at })),
+    toMessageSource(await openAt(repository, stream, { snapshot: "latest", at })),
     { name },
   );
   return new Download(name.split("/").at(-1) || "object", content);

@@ -3,7 +3,7 @@ import type { RestorePlanDocument } from "../../server/api.ts";
 import { TroubleNote } from "../parts/mark.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { linkTo, place } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { RestorePlan } from "../stream/restore-plan.tsx";
 import { useAction } from "../use-document.ts";
 
@@ -16,7 +16,7 @@ export function IncidentPage({ mayRestore }: { readonly mayRestore: boolean }) {
   useEffect(() => {
     setPlan(undefined);
     const request = { method: "POST", body: { incident } } as const;
-    if (!job) void run(async () => setPlan(await ask<RestorePlanDocument>("undo/plan", request)));
+    if (!job) void run(async () => setPlan(await callApi<RestorePlanDocument>("undo/plan", request)));
   }, [incident, job]);
   return (
     <div class="several">

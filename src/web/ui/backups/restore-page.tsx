@@ -1,11 +1,11 @@
 import { useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
 import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
-import { accountsOf } from "../account-list.ts";
+import { listAccounts } from "../account-list.ts";
 import { Mark, Time, TroubleNote } from "../parts/mark.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { linkTo, place } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { RestorePlan } from "../stream/restore-plan.tsx";
 import { useAction } from "../use-document.ts";
 
@@ -21,7 +21,7 @@ const mostShown = 200;
 export function RestorePage({ streams, mayRestore }: Props) {
   const { query } = place.value;
   const [at, job] = [query.get("at"), query.get("job")];
-  const accounts = accountsOf(streams);
+  const accounts = listAccounts(streams);
   const [account = accounts[0]?.[0] ?? "", setAccount] = useState<string>();
   const [text, setText] = useState("");
   const [chosen, setChosen] = useState<readonly string[]>([]);
@@ -38,7 +38,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
   const makePlan = async (): Promise<void> => {
     const [stream = "", ...others] = chosen;
     const body: RestoreRequest = { account, stream, others, at, as: null, replace, merge: !replace };
-    setPlan(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body }));
+    setPlan(await callApi<RestorePlanDocument>("restore/plan", { method: "POST", body }));
   };
   const disarm = (): void => {
     choose([]);

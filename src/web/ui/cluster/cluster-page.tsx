@@ -8,7 +8,7 @@ import { Mark, Pending, TroubleNote } from "../parts/mark.tsx";
 import { NotAllowed } from "../parts/not-allowed.tsx";
 import { JobProgress, Steps } from "../parts/steps.tsx";
 import { choose, place } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { inOwnZone } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 import { Findings } from "./findings.tsx";
@@ -132,7 +132,7 @@ interface Props {
 function RecoveryPlan({ cluster: { summary, advice, steps, command, plan, confirm }, mayRecover, isRunning }: Props) {
   const begin = async (typed: readonly string[]): Promise<void> => {
     const order: RecoverOrder = { plan: plan ?? "", confirm: typed };
-    const { id } = await ask<JobDocument>("recover", { method: "POST", body: order });
+    const { id } = await callApi<JobDocument>("recover", { method: "POST", body: order });
     choose({ job: id });
     scrollTo(0, 0);
   };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { streamRow } from "../../../../test/support/page/page-documents.ts";
-import { choiceIn, chosenStreams } from "./stream-choice.ts";
+import { choiceIn, filterAndSortStreams } from "./stream-choice.ts";
 
 const rows = [
   streamRow("AUDIT", { lossMs: 1_000, provenAt: "2026-12-18T03:10:00Z" }),
@@ -9,7 +9,7 @@ const rows = [
   streamRow("ORDERS", { lossMs: 5_000, provenAt: "2026-12-17T03:10:00Z", state: "wrong" }),
 ];
 const chosen = (query: string): readonly string[] =>
-  chosenStreams(rows, choiceIn(new URLSearchParams(query))).map(({ stream }) => stream);
+  filterAndSortStreams(rows, choiceIn(new URLSearchParams(query))).map(({ stream }) => stream);
 
 describe("the choice of streams", () => {
   it("begins with the worst", () => {

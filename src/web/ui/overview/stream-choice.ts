@@ -46,7 +46,7 @@ export function choiceIn(query: URLSearchParams): StreamChoice {
 }
 
 /** Pure. */
-export function chosenStreams(
+export function filterAndSortStreams(
   rows: readonly StreamRow[],
   { text, account = null, state, order, isReversed }: StreamChoice,
 ): readonly StreamRow[] {

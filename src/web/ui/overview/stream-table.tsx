@@ -2,10 +2,10 @@ import type { RefObject } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { groupDigits } from "../../../text/text.ts";
 import type { PageState, StreamRow } from "../../server/api.ts";
-import { accountsOf } from "../account-list.ts";
+import { listAccounts } from "../account-list.ts";
 import { stateNames } from "../parts/mark.tsx";
 import { choose, linkTo, place } from "../place.ts";
-import { choiceIn, chosenStreams, directionOf, type Order } from "./stream-choice.ts";
+import { choiceIn, directionOf, filterAndSortStreams, type Order } from "./stream-choice.ts";
 import { StreamLine } from "./stream-line.tsx";
 
 const columns: readonly { readonly name: string; readonly order?: Order; readonly kind: string }[] = [
@@ -23,10 +23,10 @@ const columns: readonly { readonly name: string; readonly order?: Order; readonl
 export function StreamTable({ streams }: { readonly streams: readonly StreamRow[] }) {
   const { query } = place.value;
   const choice = choiceIn(query);
-  const rows = useMemo(() => chosenStreams(streams, choice), [streams, query]);
+  const rows = useMemo(() => filterAndSortStreams(streams, choice), [streams, query]);
   const body = useRef<HTMLTableSectionElement>(null);
   const { first, end, height } = useVisibleRows(body, rows.length);
-  const accounts = useMemo(() => accountsOf(streams), [streams]);
+  const accounts = useMemo(() => listAccounts(streams), [streams]);
   const hasAccounts = accounts.length > 1;
   // Clicks cycle through one direction, the other direction, and the default order.
   const sortBy = (order: Order): void =>

@@ -2,7 +2,7 @@ import { countText } from "../../../text/text.ts";
 import type { JobDocument, ReleaseOrder, SessionDocument } from "../../server/api.ts";
 import type { Problem } from "../../server/documents/problems.ts";
 import { linkTo } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { useDocument } from "../use-document.ts";
 import { Command } from "./command.tsx";
 import { Confirmation } from "./confirmation.tsx";
@@ -59,7 +59,7 @@ export function AcceptLoss({ loss: { releaseOrder, releaseCommand } }: { readonl
 function Release({ order }: { readonly order: ReleaseOrder }) {
   const { document: session } = useDocument<SessionDocument>("session");
   const begin = async (): Promise<void> => {
-    const { id } = await ask<JobDocument>("release", { method: "POST", body: order });
+    const { id } = await callApi<JobDocument>("release", { method: "POST", body: order });
     location.assign(linkTo([], { job: id }));
   };
   if (!session) return null;

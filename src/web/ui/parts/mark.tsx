@@ -1,6 +1,6 @@
 import type { PageState } from "../../server/api.ts";
 import type { Trouble } from "../server.ts";
-import { fullTimeText, sentence, timeText } from "../texts.ts";
+import { fullTimeText, sentence, shortTimeText } from "../texts.ts";
 import { Advice } from "./advice.tsx";
 import { Prose } from "./prose.tsx";
 
@@ -40,7 +40,7 @@ export function Badge({ state, label = stateNames[state] }: { readonly state: Pa
 export function Time({ at, isFull = false }: { readonly at: string; readonly isFull?: boolean }) {
   return (
     <time dateTime={at} title={at}>
-      {isFull ? fullTimeText(at) : timeText(at)}
+      {isFull ? fullTimeText(at) : shortTimeText(at)}
     </time>
   );
 }

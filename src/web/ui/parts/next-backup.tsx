@@ -2,7 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { AgentDocument } from "../../server/api.ts";
 import { changes } from "../live.ts";
 import { linkTo, place } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { useAction, useDocument } from "../use-document.ts";
 import { Time, TroubleNote } from "./mark.tsx";
 
@@ -29,7 +29,7 @@ export function NextBackup() {
   if (document?.isAgent && !backups) return <p class="soft">This agent is on standby and is not running backups.</p>;
   if (!backups) return null;
   const begin = async (): Promise<void> => {
-    await ask("backups", { method: "POST", body: {} });
+    await callApi("backups", { method: "POST", body: {} });
     setAsked(true);
     setLooks((last) => last + 1);
   };

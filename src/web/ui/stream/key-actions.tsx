@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { formatBytes } from "../../../text/text.ts";
 import type { RestorePlanDocument, StreamRow, UndoRequest, ValuesDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
@@ -30,7 +30,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
   const goBack = (to: string): Promise<void> =>
     run(async () => {
       const body: UndoRequest = { account, stream, to, key: name };
-      setPlan(await ask<RestorePlanDocument>("undo/plan", { method: "POST", body }));
+      setPlan(await callApi<RestorePlanDocument>("undo/plan", { method: "POST", body }));
     });
   const choices = (moment: string | null) => (
     <>
@@ -50,7 +50,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
           <button
             type="button"
             disabled={isRunning}
-            onClick={() => run(async () => setHistory(await ask<ValuesDocument>(`${path}/values?${query(null)}`)))}
+            onClick={() => run(async () => setHistory(await callApi<ValuesDocument>(`${path}/values?${query(null)}`)))}
           >
             Show history
           </button>

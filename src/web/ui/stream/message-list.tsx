@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../../text/text.ts";
 import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { useAction } from "../use-document.ts";
 import { type BucketPlace, KeyActions } from "./key-actions.tsx";
 
@@ -28,7 +28,7 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
       if (!isNewest) query.set("at", at);
       if (before !== null) query.set("before", String(before));
       if (wanted !== "") query.set("subject", subjectOf(wanted, kind));
-      const found = await ask<MessagesDocument>(`${path}/messages?${query}`);
+      const found = await callApi<MessagesDocument>(`${path}/messages?${query}`);
       const earlier = before === null ? [] : shown.messages;
       setShown({ ...found, at, messages: [...earlier, ...found.messages] });
     });

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { clockText, momentExamples, momentText, readMoment } from "../../../time/moment.ts";
+import { clockText, momentExamples, momentText, tryParseMoment } from "../../../time/moment.ts";
 import type { BackupPoint } from "../../server/api.ts";
 import { backupAfter, backupBefore } from "./moments.ts";
 
@@ -17,12 +17,12 @@ export function MomentChoice({ backups, at, isNewest, onPick, onValidity }: Prop
   const earlier = backupBefore(backups, at);
   const later = isNewest ? undefined : backupAfter(backups, at);
   const [draft, setDraft] = useState<string | null>(null);
-  const typed = draft === null ? undefined : readMoment(draft);
+  const typed = draft === null ? undefined : tryParseMoment(draft);
   const isValid = draft === null || Boolean(typed);
   useLayoutEffect(() => onValidity?.(isValid), [isValid]);
   useLayoutEffect(() => setDraft(null), [isNewest ? null : at]);
   const pickTyped = (text: string): void => {
-    const moment = readMoment(text);
+    const moment = tryParseMoment(text);
     if (moment) onPick(moment.time.toISOString());
     if (moment || text === "") setDraft(null);
   };

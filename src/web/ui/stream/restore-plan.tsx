@@ -5,7 +5,7 @@ import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
 import { NotAllowed } from "../parts/not-allowed.tsx";
 import { choose, place } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { inOwnZone, sentence } from "../texts.ts";
 
 interface Props {
@@ -27,7 +27,7 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
   useEffect(() => title.current?.focus(), []);
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
-    const { id } = await ask<JobDocument>("restore", { method: "POST", body: order });
+    const { id } = await callApi<JobDocument>("restore", { method: "POST", body: order });
     onBegun?.();
     choose({
       job: id,

@@ -4,7 +4,7 @@ import type { RestorePlanDocument, RestoreRequest, StreamDocument, UndoRequest }
 import { Time, TroubleNote } from "../parts/mark.tsx";
 import { NextBackup } from "../parts/next-backup.tsx";
 import { choose } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { useAction } from "../use-document.ts";
 import { MomentChoice } from "./moment-choice.tsx";
 import { eventKinds } from "./moments.ts";
@@ -119,7 +119,7 @@ function ModeAndPlan({ stream, at, mayRestore, onBack }: Props & { readonly onBa
         ...effectiveOptions(stream, mode, { ...options, append }),
       };
       const [path, body] = mode === "revert" ? ["undo/plan", revert] : ["restore/plan", restore];
-      setPlanned({ plan: await ask<RestorePlanDocument>(path, { method: "POST", body }), at: time, label });
+      setPlanned({ plan: await callApi<RestorePlanDocument>(path, { method: "POST", body }), at: time, label });
     });
   if (planned) {
     return (

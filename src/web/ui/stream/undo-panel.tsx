@@ -2,7 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { RestorePlanDocument, StreamDocument, UndoRequest } from "../../server/api.ts";
 import { TroubleNote } from "../parts/mark.tsx";
 import { choose } from "../place.ts";
-import { ask } from "../server.ts";
+import { callApi } from "../server.ts";
 import { inOwnZone } from "../texts.ts";
 import { useAction } from "../use-document.ts";
 import { OptionFields } from "./option-fields.tsx";
@@ -26,7 +26,7 @@ export function UndoPanel({ stream, consumer, to, mayRestore }: Props) {
     const body: UndoRequest = { account, stream: name, consumer, to, ...effectiveOptions(stream, "merge", selected) };
     setOptions(selected);
     setPlan(undefined);
-    void run(async () => setPlan(await ask<RestorePlanDocument>("undo/plan", { method: "POST", body })));
+    void run(async () => setPlan(await callApi<RestorePlanDocument>("undo/plan", { method: "POST", body })));
   };
   useEffect(() => makePlan({}), []);
   return (
