@@ -44,7 +44,7 @@ const [stream, consumer] = ["EVENTS", "work"];
 const messageBytes = 500;
 const messagesIn = (megabytes: number): number => (megabytes * 1e6) / messageBytes;
 const duplicateWindowMs = 1_000;
-const mostRatio = 1.5;
+const maxRatio = 1.5;
 
 /** Fills the stream, and lets its consumer acknowledge all but the backlog. */
 async function prepareStream(nc: NatsConnection, megabytes: number): Promise<Expected> {
@@ -107,8 +107,8 @@ async function measureSize(bench: Bench): Promise<FirstUse> {
   const whole = await measureWay("relight restore", () => bench.relight(restore));
   bench.print("  read from the store", whole.read / 1e3, "KB");
   const tail = await measureWay("relight restore --tail", () => bench.relight([...restore, "--tail"]));
-  const mostBytes = backlog * 1e6 + 2 * Math.max(...packs.values()) + metadata;
-  bench.print("  read from the store", tail.read / 1e3, "KB", mostBytes / 1e3);
+  const maxBytes = backlog * 1e6 + 2 * Math.max(...packs.values()) + metadata;
+  bench.print("  read from the store", tail.read / 1e3, "KB", maxBytes / 1e3);
   await measureWay("restic and the nats CLI", async () => {
     await bench.restic([...restic, "restore", `latest:${directory}`, "--target", directory]);
     await bench.nats([...target, "backup", "restore", "stream", directory, "--no-progress"]);
@@ -126,8 +126,8 @@ for (const size of sizes) {
   const tail = await measureSize(bench);
   if (reference !== undefined) {
     console.log(`the tail beside that of ${sizes[0]} MB`);
-    bench.print("  first publish", tail.publish / reference.publish, "times", mostRatio);
-    bench.print("  first delivery", tail.delivery / reference.delivery, "times", mostRatio);
+    bench.print("  first publish", tail.publish / reference.publish, "times", maxRatio);
+    bench.print("  first delivery", tail.delivery / reference.delivery, "times", maxRatio);
   }
   reference ??= tail;
 }

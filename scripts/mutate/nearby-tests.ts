@@ -2,7 +2,7 @@ import { globSync } from "node:fs";
 import { importsWithin, needsOf } from "../test/test-needs.ts";
 
 /** Tests that are further away would add minutes, and few kills. */
-const mostSteps = 3;
+const maxSteps = 3;
 
 const known = new Map<string, readonly string[]>();
 
@@ -11,7 +11,7 @@ export function nearbyTests(file: string): readonly string[] {
   const tests =
     known.get(file) ??
     globSync("{src,test}/**/*.test.ts").filter(
-      (test) => !test.endsWith(".full.test.ts") && importsWithin(test, file, mostSteps) && !needsOf(test).servers,
+      (test) => !test.endsWith(".full.test.ts") && importsWithin(test, file, maxSteps) && !needsOf(test).servers,
     );
   known.set(file, tests);
   return tests;

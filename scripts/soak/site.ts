@@ -34,7 +34,7 @@ if (!(accountCount >= 3 && streamCount >= 4 && ["1", "3"].includes(values.server
   process.exit(2);
 }
 const messages = 20;
-const mostMiB = 256;
+const maxMiB = 256;
 const faults: string[] = [];
 
 // Of ten accounts, the second copies from the first, and the third from the second. The first is also in the leaf domain.
@@ -104,7 +104,7 @@ async function onNewHost(title: string, ...args: readonly string[]): Promise<voi
     `${title.padEnd(26)} ${seconds.toFixed(1).padStart(6)} s (cpu ${cpu.toFixed(1)} s), peak ${mib} MiB, exit code ${code}`,
   );
   if (code !== 0) faults.push(`${title} ended with ${code}:\n${said}`);
-  if (mib > mostMiB) faults.push(`${title} needed ${mib} MiB`);
+  if (mib > maxMiB) faults.push(`${title} needed ${mib} MiB`);
 }
 
 const tens = [...Map.groupBy(names.keys(), (index) => Math.floor(index / 10)).values()];

@@ -64,7 +64,7 @@ await inParallel(rounds, parallel, async ({ failure, version }) => {
 
 function cellsOf(outcome: Outcome | undefined): readonly (string | number)[] {
   if (outcome === undefined) return ["FAILED", "-", "-", "-"];
-  return [outcome.faults.length === 0 ? "ok" : "FAILED", outcome.commands, outcome.alarms, outcome.mostOpen];
+  return [outcome.faults.length === 0 ? "ok" : "FAILED", outcome.commands, outcome.alarms, outcome.maxOpen];
 }
 
 const rows = [

@@ -53,7 +53,7 @@ if (flags.binary && !flags.full) refuse("--binary belongs to npm run test:full")
 /** Files with servers wait for three quarters of their time. The second tier has no others that could fill that time. */
 const perCore = flags.more ? 4 : 3;
 const withServers = Number(flags["at-once"] ?? Math.min(12, perCore * availableParallelism() + 1));
-const atOnce = {
+const concurrency = {
   clusters: Math.ceil(withServers / 2),
   servers: Math.floor(withServers / 2),
   others: Math.min(withServers, 4, availableParallelism() + 1),
@@ -191,13 +191,13 @@ async function runWithServers(pass: Pass, files: readonly string[], others: stri
   }
   if (!isReady) return;
   const { clusters = [], single = [] } = Object.groupBy(files, (file) => (startsCluster(file) ? "clusters" : "single"));
-  await inParallel(atOnce.clusters + atOnce.servers, async (index) => {
+  await inParallel(concurrency.clusters + concurrency.servers, async (index) => {
     // Processes that begin together all miss the compile cache. Lint and types fill the gaps.
     await sleep(words.length === 0 ? index * 1_000 : 0);
-    if (index < atOnce.clusters) await runList(pass, clusters, { givesWay: false });
+    if (index < concurrency.clusters) await runList(pass, clusters, { givesWay: false });
     await runList(pass, single);
     // A few long files are left then, which mostly wait.
-    if (index >= atOnce.clusters + atOnce.servers - atOnce.others + 1) await runList(pass, others);
+    if (index >= concurrency.clusters + concurrency.servers - concurrency.others + 1) await runList(pass, others);
   });
 }
 
@@ -218,7 +218,7 @@ async function runPass(pass: Pass, chosen: readonly string[]): Promise<void> {
   // One runner fills the time in which the tests with servers wait. More join it when those are done.
   const runNeeding = async (): Promise<void> => {
     await runWithServers(pass, needing, others);
-    await inParallel(atOnce.others, () => runList(pass, others));
+    await inParallel(concurrency.others, () => runList(pass, others));
   };
   await Promise.all([runOthers(), runNeeding()]);
 }

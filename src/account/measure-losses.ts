@@ -22,7 +22,7 @@ export interface MeasuredLosses {
 /** Maximum number of bytes to read when looking for messages with a TTL. */
 const readAtMost = 64 * 2 ** 20;
 /** Do not request more deleted sequences than this: the server lists each of them. */
-const mostDeleted = 100_000;
+const maxDeleted = 100_000;
 
 /** We assume that an entry in the list of subjects has at most this many bytes. */
 const subjectBytes = 256;
@@ -69,7 +69,7 @@ async function countBefore(api: JetStreamApi, info: StreamInfo, momentMs: number
   if (Date.parse(state.last_ts) < momentMs) return state.messages;
   const low = (await lastStoredBy(api, info, Math.ceil(momentMs) - 1)) + 1;
   const deleted = Number(state.num_deleted ?? 0);
-  const answer = deleted === 0 || deleted > mostDeleted ? undefined : await streamWithDeleted(api, info);
+  const answer = deleted === 0 || deleted > maxDeleted ? undefined : await streamWithDeleted(api, info);
   const before = ((answer?.state.deleted ?? []) as readonly number[]).filter((seq) => seq < low).length;
   return Math.min(state.messages, Math.max(0, low - state.first_seq - before));
 }

@@ -54,7 +54,7 @@ export interface RoundResult {
 }
 
 /** Accounts that are probed together. Issuing a user takes processor time, which counts against the others' timeouts. */
-const atOnce = { named: 16, issued: 6 };
+const concurrency = { named: 16, issued: 6 };
 
 /**
  * Backs up accounts in one run. The snapshot records the accounts that cannot be reached. Accounts whose cluster is in
@@ -70,7 +70,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const isCovered = coverage(targets);
   const entries = Map.groupBy(facts.streams, ({ account }) => account);
   const knownStreams = streamsSeenByAgent(facts);
-  const request = { accounts: due, atOnce: round.site ? atOnce.issued : atOnce.named };
+  const request = { accounts: due, concurrency: round.site ? concurrency.issued : concurrency.named };
   const { failed } = await inEachAccount(round, request, async (one) => {
     const probe = await round.accounts.probe({ signal, clock }, one, shard, (account) =>
       knownStreamsOf(account, entries.get(account) ?? [], { knownStreams, streams: targets.streams ?? undefined }),

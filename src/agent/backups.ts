@@ -123,7 +123,7 @@ export class Backups {
     const { accounts, clock, confirmSite } = this.#context;
     const follower = this.#following?.follower;
     const closed = accounts.all.filter((one) => accounts.connected([one]).length === 0);
-    const { failed } = await inEachAccount({ signal }, { accounts: closed, atOnce: 16 }, (one) =>
+    const { failed } = await inEachAccount({ signal }, { accounts: closed, concurrency: 16 }, (one) =>
       accounts.session({ signal, clock }, one),
     );
     follower?.expectAccounts(failed.map(({ account: { name, label }, error }) => ({ account: name ?? label, error })));
@@ -282,7 +282,7 @@ export class Backups {
       failedAccounts.some((one) => !isLeafOutage(view.facts, one, survey));
     if (hasFailure || snapshot.unexpected.some(({ code }) => code !== "failed" && code !== "restarted")) return;
     // The scheduler reads the repository after each job. Only the heartbeat cannot wait for that.
-    await view.refresh({ atOnce: true });
+    await view.refresh({ force: true });
     // The streams may all belong to other shards, or to the offline leaf nodes of a hub that has none itself.
     const mayStoreNothing = settings.shard !== undefined || (settings.site?.allAccounts && failedAccounts.length > 0);
     const hasStreams = mayStoreNothing ? view.overview.total !== null : results.length > 0;

@@ -31,7 +31,7 @@ export function configuredAddresses(connections: Connections): readonly string[]
 }
 
 /** A few users lead to the same servers as hundreds. */
-const mostUsers = 3;
+const maxUsers = 3;
 
 /** Connects as the agent's file says for the time of `work`. Throws what connecting throws if nobody gets in. */
 export async function withConfiguredServers<Result>(
@@ -43,8 +43,8 @@ export async function withConfiguredServers<Result>(
   await using opened = new ResourceStack();
   if (logins.site) return await work(opened.use(await connectSite(context, logins)));
   const access = opened.use(await connectAccounts(context, { users: logins.users }));
-  const accounts = logins.users.slice(0, mostUsers).map(({ label }) => label);
-  const { done, failed } = await inEachAccount(context, { accounts, atOnce: mostUsers }, async (account) =>
+  const accounts = logins.users.slice(0, maxUsers).map(({ label }) => label);
+  const { done, failed } = await inEachAccount(context, { accounts, concurrency: maxUsers }, async (account) =>
     opened.use(await access.open(account, { ...context, purpose: "backup" })),
   );
   if (done.length === 0)

@@ -21,7 +21,7 @@ type CoverageContext = Pick<JobContext, "signal" | "clock" | "settings" | "repos
 const rarestLookMs = 5 * 60_000;
 /** A report outlasts the next look, and the minute in which the working agent reads it. */
 const spareMs = 2 * 60_000;
-const mostReported = 100;
+const maxReported = 100;
 
 /** Lets a standby or a shard tell of streams that its file covers, and the site's stored targets do not. */
 export class CoverageWatch {
@@ -61,7 +61,7 @@ export class CoverageWatch {
         oneFileHint,
       );
     if (lasting.length === 0) return;
-    const content = { host: hostname(), streams: lasting.slice(0, mostReported), validMs: this.#everyMs + spareMs };
+    const content = { host: hostname(), streams: lasting.slice(0, maxReported), validMs: this.#everyMs + spareMs };
     await reportOf(repository, "uncovered", content);
     view.outdate();
   }

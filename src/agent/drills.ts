@@ -57,7 +57,7 @@ async function drillTogether(
     maxBytes: settings.drillBytes,
     // A drill may get this process killed. The next agent must not begin the same one at once.
     beforeStart: async () => {
-      await view.refresh({ atOnce: true });
+      await view.refresh({ force: true });
       const at = (await repository.store.now()).toISOString();
       const attempts = nextAttempts(partOfShard(view, settings.shard).facts, streams, at);
       await reportOf(repository, attemptsKind(settings.shard), { attempts });

@@ -38,7 +38,7 @@ export interface DueWork {
 }
 
 /** A drill restores so many streams at once. The others follow. */
-const drilledAtOnce = 50;
+const maxStreamsPerDrill = 50;
 
 type Schedules = Pick<AgentSettings, "backup" | "verify" | "retention" | "drill" | "copies">;
 
@@ -72,7 +72,7 @@ export function dueWork(
     .map((stream) => ({ name: keyOf(stream), last: facts.drills.get(keyOf(stream))?.lastAt }))
     .sort((a, b) => ((a.last ?? "") < (b.last ?? "") ? -1 : 1))
     .map(({ name }) => name);
-  const usual = drilled.filter((name) => !unfinished.has(name)).slice(0, drilledAtOnce);
+  const usual = drilled.filter((name) => !unfinished.has(name)).slice(0, maxStreamsPerDrill);
   // A stream whose drill did not end comes last and alone, so that it takes no others along again.
   const retried = drilled.find((name) => mayRetry(drill, unfinished.get(name), now));
   const lastAttempt = attemptFinder(facts, overview);

@@ -24,7 +24,7 @@ const confirmedAfter = 0.35;
 const retryMs = { first: 4_000, most: 60_000 };
 
 /** Larger streams get the agent's run for first backups. A further lane would be one run too many at a time. */
-const mostSnapshotBytes = laneBytes.medium;
+const maxSnapshotBytes = laneBytes.medium;
 
 /** What the follower needs of the agent's backups. */
 export interface FollowingBackups {
@@ -80,7 +80,7 @@ export class Following {
       snapshot: backUp,
       audit,
       confirmSite: (session) => context.confirmSite(session),
-      mostSnapshotBytes,
+      maxSnapshotBytes,
       lookAtEnd: lookAround,
       // Its confirmations show that it is alive.
       notes: { identity: ["agent", settings.shard], showsLife: false },
@@ -140,7 +140,7 @@ export class Following {
       (one) => !accounts.connected([one]).some(({ session }) => this.#sessions.has(session)),
     );
     const follower = this.#follower;
-    const large = follower.waiting.filter(({ key, bytes }) => bytes > mostSnapshotBytes && !follower.isUnderWay(key));
+    const large = follower.waiting.filter(({ key, bytes }) => bytes > maxSnapshotBytes && !follower.isUnderWay(key));
     const reasons = new Set([...large.map(({ key }) => key), ...closed.map(({ label }) => label)]);
     const before = this.#asked;
     const isNew = [...reasons].some((one) => !before.reasons.has(one));

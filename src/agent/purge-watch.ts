@@ -129,8 +129,10 @@ export class PurgeWatch implements AuditedSnapshots {
     if (site && !site.surveyed) await site.look();
     if (site && !site.surveyed) return false;
     const closed = accounts.all.filter((account) => accounts.connected([account]).length === 0);
-    const { failed } = await inEachAccount({ signal }, { accounts: closed, atOnce: connectConcurrency }, (account) =>
-      accounts.session({ signal, clock }, account),
+    const { failed } = await inEachAccount(
+      { signal },
+      { accounts: closed, concurrency: connectConcurrency },
+      (account) => accounts.session({ signal, clock }, account),
     );
     return failed.length === 0;
   }

@@ -23,7 +23,7 @@ it("an idle view reads the store's clock rarely, but at once when it may be wron
   };
   await view.refresh();
   assert.deepEqual([await writesIn(9), await writesIn(1)], [0, 1]);
-  assert.equal(await writesIn(1, { atOnce: true }), 1);
+  assert.equal(await writesIn(1, { force: true }), 1);
   view.outdate();
   assert.equal(await writesIn(2), 1);
   setMs = 3_600_000;

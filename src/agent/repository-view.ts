@@ -114,17 +114,17 @@ export class RepositoryView {
   }
 
   /** Throws what the repository throws; then the facts stay as they were. */
-  async refresh({ atOnce = false } = {}): Promise<void> {
+  async refresh({ force = false } = {}): Promise<void> {
     const began = this.clock.monotonic();
     const hasLoss = this.facts.newest.alarms?.content.lasting.some(({ kind }) => kind === "history");
     // A process that does all the work learns of each backup without reading.
     const knowsAll = this.failures !== undefined && !this.facts.shards;
-    const mostMs = Math.min(hasLoss ? oldWithLossMs : oldMs, knowsAll ? oldMs : this.freshMs);
-    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < mostMs;
-    if (!atOnce && isFresh && !this.#trouble) return;
+    const maxMs = Math.min(hasLoss ? oldWithLossMs : oldMs, knowsAll ? oldMs : this.freshMs);
+    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < maxMs;
+    if (!force && isFresh && !this.#trouble) return;
     try {
       await this.#repository.checkPlace();
-      const isRoutine = !atOnce && !this.#trouble && this.#readAt > this.#changedAt;
+      const isRoutine = !force && !this.#trouble && this.#readAt > this.#changedAt;
       if (!isRoutine || !this.#knowsClock) await this.#readClock();
       const facts = { ...(await this.#reader.read(this.now)), fileTargets: this.#fileTargets };
       const tailShares = await this.#tails.read(facts, this.now);
@@ -158,7 +158,7 @@ export class RepositoryView {
 
   /** Reads the repository, but gives up waiting if the store hangs. It sets `trouble` and never throws. */
   async tryRefresh(timeoutMs: number): Promise<void> {
-    const reading = this.#overdue ?? this.refresh({ atOnce: true }).catch(() => {});
+    const reading = this.#overdue ?? this.refresh({ force: true }).catch(() => {});
     const isAnswered = await endsWithin(reading, timeoutMs, { clock: this.clock });
     this.#overdue = isAnswered ? undefined : reading;
     if (isAnswered) return;

@@ -53,7 +53,7 @@ export class RepositoryWork {
     const recording = this.#context.settings.copies.map((copy) => this.#copies.recordStreamRules(copy));
     // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
     // the first backup are sent again, so that their end is sent too.
-    await this.#context.view.refresh({ atOnce: true }).catch(() => {});
+    await this.#context.view.refresh({ force: true }).catch(() => {});
     await this.#alarms.tell();
     // Alarms have their own loop, because a store that hangs blocks the scheduler's.
     this.#loops = [watching, unfinished, this.#alarms.run(), ...recording];
@@ -87,7 +87,7 @@ export class RepositoryWork {
     if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;
     await this.#jobs.record("RPO and RTO settings", async () => {
       await reportOf(repository, "targets", targets);
-      await view.refresh({ atOnce: true });
+      await view.refresh({ force: true });
     });
   }
 

@@ -7,7 +7,7 @@ import { newestTime } from "../time/newest-time.ts";
 import type { Report } from "./job-context.ts";
 import { streamDetails } from "./log-details.ts";
 
-const mostSaid = 20;
+const maxSaid = 20;
 
 /** Writes each restore into the agent's log once, whichever host has made it. */
 export class RestoreLogger {
@@ -29,9 +29,8 @@ export class RestoreLogger {
     this.#since = since;
     const news = restores.filter((one) => (one.at > since || unfollowed.has(one)) && !this.#said.has(idOf(one)));
     for (const one of restores) this.#said.add(idOf(one));
-    for (const one of news.slice(0, mostSaid))
+    for (const one of news.slice(0, maxSaid))
       this.#report("restore", `${keyOf(one)} was restored: ${restoreText(one)}`, undefined, streamDetails(one));
-    if (news.length > mostSaid)
-      this.#report("restore", `${countText(news.length - mostSaid, "more restore")} not shown`);
+    if (news.length > maxSaid) this.#report("restore", `${countText(news.length - maxSaid, "more restore")} not shown`);
   }
 }

@@ -153,7 +153,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     });
     await scheduler.runUntil(/drill passed: restored 1 stream.*drill failed: .*\$G\/HUGE.* 1.00 MiB/s);
     assert.deepEqual(written, ["drill-attempts", "drill-restore"]);
-    await scheduler.context.view.refresh({ atOnce: true });
+    await scheduler.context.view.refresh({ force: true });
     assert.equal(unfinishedDrills(scheduler.context.view.facts).size, 0);
   });
 
@@ -185,7 +185,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     const other = new RepositoryView(story.repository);
     const waiting = (count: number): Promise<void> =>
       eventually(async () => {
-        await other.refresh({ atOnce: true });
+        await other.refresh({ force: true });
         assert.equal(streamsWithoutBackup(other.facts).length, count);
       }, 200);
     await waiting(1).finally(release);

@@ -133,7 +133,7 @@ export class Scheduler implements AgentWork {
     let isFailing = false;
     const whole = settings.shard ? undefined : new RepositoryWork(this.#context, this.#jobs);
     this.#whole ??= whole;
-    await (whole?.start() ?? view.refresh({ atOnce: true }).catch(() => {}));
+    await (whole?.start() ?? view.refresh({ force: true }).catch(() => {}));
     const attempts = [...unfinishedDrills(partOfShard(view, settings.shard).facts).values()];
     // A drill that has failed in setup was not killed, and has its own alarm.
     const attempt = attempts.find(({ failure }) => !failure);

@@ -41,7 +41,7 @@ export class ShardMailbox {
       const last = (await repository.store.list(reportPrefix, after)).findLast(({ name }) =>
         name.endsWith(requestKind),
       );
-      if (last && last.name !== this.#lastName) await view.refresh({ atOnce: true });
+      if (last && last.name !== this.#lastName) await view.refresh({ force: true });
       this.#lastName = last?.name;
     }
     const { newest } = view.facts;
@@ -87,7 +87,7 @@ export function workOfShards(repository: Repository, view: RepositoryView, when:
     },
     backUpNow: async () => {
       await reportOf(repository, requestKind, {});
-      await view.refresh({ atOnce: true });
+      await view.refresh({ force: true });
     },
   };
 }

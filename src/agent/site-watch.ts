@@ -127,7 +127,7 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
         accountsWithStreams(view.facts.streams),
       );
       this.#survey = survey;
-      await view.refresh({ atOnce: true });
+      await view.refresh({ force: true });
     }
     if (this.#isWhole) await this.#keepAccounts(this.#facts);
   }

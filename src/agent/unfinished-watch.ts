@@ -59,7 +59,7 @@ export class UnfinishedWatch {
   /** An account that does not answer counts as not seen. Throws CANCELLED. */
   async #look(): Promise<void> {
     const { accounts, view, clock } = this.#context;
-    const request = { accounts: accounts.all, atOnce: 8 };
+    const request = { accounts: accounts.all, concurrency: 8 };
     const { done } = await inEachAccount(this.#context, request, (account) => this.#lookInto(account));
     const looked = done.flatMap((one) => one ?? []);
     const sightings = looked.flatMap((one) => one.sightings);

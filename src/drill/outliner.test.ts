@@ -5,15 +5,15 @@ import { compareOutlines, type Outline } from "../formats/compare-outlines.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import { entryOutliner } from "./outliner.ts";
 
-/** Of messages with these payloads; undefined: deleted. `atOnce`: messages in a batch. */
-function outlineOf(payloads: readonly (string | undefined)[], atOnce = 100): Outline {
+/** Of messages with these payloads; undefined: deleted. `concurrency`: messages in a batch. */
+function outlineOf(payloads: readonly (string | undefined)[], concurrency = 100): Outline {
   const outliner = entryOutliner();
   const messages = payloads.flatMap((text, index) =>
     text === undefined ? [] : [{ sequence: index + 1, name: "s", payload: Buffer.alloc(76, text) }],
   );
   const kernels = Kernels.create();
-  for (let at = 0; at < messages.length; at += atOnce) {
-    outliner.messages(entryBatch(messages.slice(at, at + atOnce), kernels));
+  for (let at = 0; at < messages.length; at += concurrency) {
+    outliner.messages(entryBatch(messages.slice(at, at + concurrency), kernels));
   }
   return outliner.finish();
 }

@@ -106,14 +106,14 @@ async function isThere(path: string): Promise<boolean> {
 }
 
 /** How many files to sync in parallel: a stream with many consumers has many small files. */
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Syncs a directory and its content to disk, and sets the modes that nats-server uses (0700 and 0600, regardless of the
  * umask) and the owner, if there is one. Throws errors of the file system.
  */
 async function sealTree(directory: string, owner: Owner): Promise<void> {
-  await inParallel(await readdir(directory, { withFileTypes: true }), atOnce, (entry) => {
+  await inParallel(await readdir(directory, { withFileTypes: true }), concurrency, (entry) => {
     const path = join(directory, entry.name);
     return entry.isDirectory() ? sealTree(path, owner) : sealFile(path, owner);
   });

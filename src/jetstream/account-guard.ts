@@ -9,7 +9,7 @@ const guards = new WeakMap<object, AccountGuard>();
 export const landingOf = (connection: object): Landing | undefined => guards.get(connection)?.landing;
 
 /** How often a login is asked about if an answer may have been lost. */
-const mostSearches = 3;
+const maxSearches = 3;
 
 /** Keeps all logins of one user in the account of the first: its reconnects, and its further connections. */
 export class AccountGuard {
@@ -32,7 +32,7 @@ export class AccountGuard {
     for (let searches = 1; ; searches++) {
       const login = loginOf(connection);
       const landing = await findLanding(connection, search);
-      const isLast = login === loginOf(connection) || connection.isClosed() || searches === mostSearches;
+      const isLast = login === loginOf(connection) || connection.isClosed() || searches === maxSearches;
       if (isLast) return new AccountGuard(connection, search, login, landing);
     }
   }
@@ -75,7 +75,7 @@ export class AccountGuard {
     const login = loginOf(connection);
     for (let searches = 1; ; searches++) {
       const landing = await findLanding(connection, search);
-      const isLast = this.landing.account === undefined || login !== loginOf(connection) || searches === mostSearches;
+      const isLast = this.landing.account === undefined || login !== loginOf(connection) || searches === maxSearches;
       if (landing.account !== undefined || isLast) return landing;
     }
   }

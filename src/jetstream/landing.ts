@@ -67,12 +67,12 @@ async function accountInStatistics(connection: Asked, timeoutMs: number): Promis
   return statistics?.account_statz?.[0]?.acc;
 }
 
-const mostAsks = 3;
+const maxAsks = 3;
 
 /** Another server may answer first, and one behind a leaf connection may have another name for the account. */
 async function askOwnServer<Data>(connection: Asked, subject: string, timeout: number): Promise<Data | undefined> {
   type Answer = { readonly server?: { readonly id?: string }; readonly data?: Data } | null;
-  for (let asks = 0; asks < mostAsks; asks++) {
+  for (let asks = 0; asks < maxAsks; asks++) {
     const reply = await connection.request(subject, "", { timeout }).catch(() => undefined);
     if (reply === undefined) break;
     const answer = jsonIn<Answer>(Buffer.from(reply.data).toString());

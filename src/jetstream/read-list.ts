@@ -39,7 +39,7 @@ export interface List<Info> {
 }
 
 /** How many pages are requested together. A server waits 4 s for a page if anything on it does not answer. */
-const pagesAtOnce = 8;
+const pageConcurrency = 8;
 
 /**
  * Reads a server's whole list, and then requests each entry without an answer by its name.
@@ -68,7 +68,7 @@ export async function readList<Info>(source: ListSource<Info>): Promise<List<Inf
   const { limit, total: assigned } = await read(0);
   const offsets: number[] = [];
   for (let offset = limit; limit > 0 && offset < assigned; offset += limit) offsets.push(offset);
-  await inParallel(offsets, pagesAtOnce, async (offset) => {
+  await inParallel(offsets, pageConcurrency, async (offset) => {
     await read(offset);
   });
 
@@ -109,7 +109,7 @@ export function listOf<Info>(
 }
 
 /** How many requests run together. Answers are small, and the time-outs of missing ones then overlap. */
-const askedAtOnce = 512;
+const requestConcurrency = 512;
 
 /**
  * Requests each entry by its name. Returns its information or the reason why there is none. Deleted entries are left
@@ -125,7 +125,7 @@ export async function askEach<Info>(
     const unknown: string[] = [];
     // The names keep their order, whichever answer comes first.
     const got = new Map<string, Info | RelightError>();
-    await inParallel(open, askedAtOnce, async (name) => {
+    await inParallel(open, requestConcurrency, async (name) => {
       try {
         got.set(name, await inventory.one(name));
       } catch (error) {

@@ -18,7 +18,7 @@ export interface SeenServer {
 
 type Greeting = NatsConnection["info"] & { readonly domain?: string; readonly cluster_dynamic?: boolean };
 
-const mostPeers = 9;
+const maxPeers = 9;
 
 /** Undefined while the connection has no server. */
 export function seenServer(connection: Pick<NatsConnection, "info" | "getServer">): SeenServer | undefined {
@@ -32,7 +32,7 @@ export function seenServer(connection: Pick<NatsConnection, "info" | "getServer"
     cluster,
     domain: domain || undefined,
     addresses: [normalizeServerAddress(connection.getServer())],
-    peers: info.connect_urls?.toSorted().slice(0, mostPeers),
+    peers: info.connect_urls?.toSorted().slice(0, maxPeers),
     isAlone: (jetstream && !cluster) || undefined,
   };
 }

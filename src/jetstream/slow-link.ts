@@ -6,13 +6,13 @@ import type { Wire } from "./wire/wire.ts";
 /** Every message of a server with the default `max_payload` fits into this. */
 const bytesPerTimeout = 2 * 1024 * 1024;
 /** A frozen server must be noticed, also with a `max_payload` of 64 MB. */
-const mostTimeouts = 6;
+const maxTimeouts = 6;
 
 type Api = ApiAddress & { readonly connection: Wire; readonly timeoutMs: number };
 
 /** How long a message may take to cross the link. Default: the largest that the server can send. Pure. */
 export const transferMs = (api: Api, bytes = messageGetBytes(maxPayloadOf(api))): number =>
-  api.timeoutMs * Math.min(mostTimeouts, Math.max(1, Math.ceil(bytes / bytesPerTimeout)));
+  api.timeoutMs * Math.min(maxTimeouts, Math.max(1, Math.ceil(bytes / bytesPerTimeout)));
 
 /**
  * Resolves when all has arrived that the server has queued for the connection, or the connection is lost. This tells a

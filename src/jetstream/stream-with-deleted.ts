@@ -4,7 +4,7 @@ import type { JetStreamApi } from "./jetstream-api.ts";
 import { linkLimit } from "./link-limit.ts";
 
 /** A server lists all deleted sequences in one answer, so we ask only up to this count. */
-const mostDeleted = 1_000_000;
+const maxDeleted = 1_000_000;
 /** The list may grow this many times as much before the server makes it, as it did during the last request. */
 const growthReserve = 8;
 
@@ -23,7 +23,7 @@ const deletedCount = ({ state }: StreamInfo): number =>
 
 /** Whether the list of deleted sequences is small enough to request. `before`: the stream a moment ago. */
 export async function mayListDeleted(api: JetStreamApi, before: StreamInfo): Promise<boolean> {
-  if (deletedCount(before) > mostDeleted) return false;
+  if (deletedCount(before) > maxDeleted) return false;
   const limit = linkLimit(api, before);
   if (limit === Number.POSITIVE_INFINITY) return true;
   const now = await api.streamInfo(before.config.name);

@@ -20,7 +20,7 @@ export interface Bases {
   readonly storeAheadMs: number;
 }
 
-const atOnce = 16;
+const concurrency = 16;
 /** Whole seconds and slow links explain a smaller difference between the clocks. */
 export const noticedMs = 5_000;
 let scanner: SegmentReader | undefined;
@@ -49,7 +49,7 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
   const byStore = await backupsAt(at);
   const states = new Map(byStore);
   let storeAheadMs = 0;
-  await inParallel([...byStore], atOnce, async ([key, proposed]) => {
+  await inParallel([...byStore], concurrency, async ([key, proposed]) => {
     // The time of a backup means that backup.
     const found = proposed.until && (await searchFrom(search, proposed));
     if (!found) return;
@@ -60,7 +60,7 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
   // The second one errs on the late side, because the search cannot go forward from a stream that is gone.
   const laterMs = at.getTime() + inSeconds(storeAheadMs) + noticedMs;
   const later = storeAheadMs > noticedMs ? [...(await allAround(laterMs))] : [];
-  await inParallel(later, atOnce, async ([key, proposed]) => {
+  await inParallel(later, concurrency, async ([key, proposed]) => {
     const known = states.get(key);
     if (known && (known.next || !known.until || known.entry.takenAt === proposed.entry.takenAt)) return;
     const { state } = (await searchFrom(search, { ...proposed, until: at })) ?? {};

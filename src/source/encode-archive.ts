@@ -79,7 +79,7 @@ const pieceBytes = 512 * 1024;
 const smallBytes = 64 * 1024;
 /** Pieces that are free. Reusing them saves the garbage collector gigabytes. */
 const spare: Uint8Array[] = [];
-const mostSpare = 40;
+const maxSpare = 40;
 
 /** Collects bytes that are valid only during a call, and hands them out in pieces whose memory is reused. */
 class PieceQueue {
@@ -129,5 +129,5 @@ class PieceQueue {
 }
 
 function release(memory: Uint8Array | undefined): void {
-  if (memory && spare.length < mostSpare) spare.push(memory);
+  if (memory && spare.length < maxSpare) spare.push(memory);
 }

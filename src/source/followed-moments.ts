@@ -18,7 +18,7 @@ const commitMs = 500;
 const gapMs = 10_000;
 /** How far after a moment the log is read at most. */
 const aheadMs = 3_600_000;
-const atOnce = 16;
+const concurrency = 16;
 
 /**
  * Replaces the backups around a moment by the followed states around it, which are about a second apart. `backupsAt`
@@ -49,7 +49,7 @@ export async function followedAt(
   }));
   const log = await repository.log.read(isInSpans(spans));
   const found = new Map(states);
-  await inParallel([...states], atOnce, async ([key, state]) => {
+  await inParallel([...states], concurrency, async ([key, state]) => {
     // The time of a backup or of a followed state means that one, whatever the server's clock said.
     if (state.until === undefined) return;
     const moment = { log, begins, at, then };

@@ -7,7 +7,7 @@ import type { StreamReader } from "./stream-reader.ts";
 import type { StreamState } from "./stream-state.ts";
 
 /** The most runs of sequences that a warning names. */
-const mostRuns = 5;
+const maxRuns = 5;
 
 /** Says how the messages of a moment may differ from those that the stream had. Empty: they are exact. Pure. */
 export function momentWarnings(state: StreamState, reader: StreamReader): readonly string[] {
@@ -118,8 +118,8 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
 function named(sequences: SequenceRanges, what: string): string {
   const runs: string[] = [];
   for (const [first, last] of sequences) {
-    if (runs.push(first === last ? `${first}` : `${first} to ${last}`) === mostRuns) break;
+    if (runs.push(first === last ? `${first}` : `${first} to ${last}`) === maxRuns) break;
   }
-  const list = `${runs.join(", ")}${sequences.runs > mostRuns ? " and more" : ""}`;
+  const list = `${runs.join(", ")}${sequences.runs > maxRuns ? " and more" : ""}`;
   return `${countText(sequences.count, "message")} ${what} (sequence${sequences.count > 1 ? "s" : ""} ${list})`;
 }

@@ -6,7 +6,7 @@ import type { StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
 
-const atOnce = 16;
+const concurrency = 16;
 
 /**
  * If a stream was created again between its backup and the moment, the later backup alone shows that moment. Throws the
@@ -14,7 +14,7 @@ const atOnce = 16;
  */
 export async function withRecreated(repository: Repository, states: States): Promise<States> {
   const found = new Map(states);
-  await inParallel([...states], atOnce, async ([key, { entry, next, until, warnings }]) => {
+  await inParallel([...states], concurrency, async ([key, { entry, next, until, warnings }]) => {
     // A followed state continues a backup, so it is of no new stream.
     if (!next || !until || next.record.followed) return;
     try {

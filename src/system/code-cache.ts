@@ -37,9 +37,9 @@ interface SavedCode {
 
 /** A first run often takes other paths than later ones, as a first backup does. */
 const runsOfKind = 2;
-const mostRuns = 64;
+const maxRuns = 64;
 /** The file has a checksum, the number of runs, their hashes, and then the code. */
-const headBytes = 8 + 4 * mostRuns;
+const headBytes = 8 + 4 * maxRuns;
 
 /** Compiles `source`, which is ASCII, with the cache file `name`. `filename` is for stack traces. */
 export function compileCached(source: Buffer, filename: string, name: string): CachedScript {
@@ -52,7 +52,7 @@ export function compileCached(source: Buffer, filename: string, name: string): C
   const isCached = script.cachedDataRejected === false;
   const runs = (isCached && saved?.runs) || [];
   const save = (run: number): void => {
-    const isKnown = runs.length >= mostRuns || runs.filter((one) => one === run).length >= runsOfKind;
+    const isKnown = runs.length >= maxRuns || runs.filter((one) => one === run).length >= runsOfKind;
     if (isKnown || !path || !makePrivateDirectory(dirname(path))) return;
     writeCode(path, seed, script, [...runs, run]);
   };

@@ -1,25 +1,25 @@
-/** Does something for every item, never more than `atOnce` at a time. The first failure ends it. */
+/** Does something for every item, never more than `concurrency` at a time. The first failure ends it. */
 export async function inParallel<Item>(
   items: readonly Item[],
-  atOnce: number,
+  concurrency: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
   const waiting = items.values();
   const worker = async (): Promise<void> => {
     for (const item of waiting) await work(item);
   };
-  await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, worker));
+  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, worker));
 }
 
 /** Does the work when it is its turn. It counts as `weight` works, by default one, and at most as the whole limit. */
 export type Turns = <Result>(work: () => Promise<Result>, weight?: number) => Promise<Result>;
 
-/** A limit that several callers share: never more than `atOnce` of their works run at a time. They begin in order. */
-export function inTurns(atOnce: number): Turns {
+/** A limit that several callers share: never more than `concurrency` of their works run at a time. They begin in order. */
+export function inTurns(concurrency: number): Turns {
   const waiting: { readonly share: number; readonly begin: () => void }[] = [];
-  let free = atOnce;
+  let free = concurrency;
   return async (work, weight = 1) => {
-    const share = Math.min(weight, atOnce);
+    const share = Math.min(weight, concurrency);
     if (waiting.length === 0 && share <= free) free -= share;
     else await new Promise<void>((begin) => waiting.push({ share, begin }));
     try {
@@ -37,7 +37,7 @@ export function inTurns(atOnce: number): Turns {
 /** The results of `work` in the order of the items. While the caller uses one, the next `atOnce - 1` are under way. */
 export async function* readAhead<Item, Result>(
   items: readonly Item[],
-  atOnce: number,
+  concurrency: number,
   work: (item: Item) => Promise<Result>,
 ): AsyncGenerator<Result> {
   const underWay: Promise<Result>[] = [];
@@ -46,7 +46,7 @@ export async function* readAhead<Item, Result>(
     // A failure is met in its turn, if that comes.
     result.catch(() => {});
     underWay.push(result);
-    const first = underWay.length < atOnce ? undefined : underWay.shift();
+    const first = underWay.length < concurrency ? undefined : underWay.shift();
     if (first) yield await first;
   }
   for (const result of underWay) yield await result;

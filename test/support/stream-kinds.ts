@@ -93,10 +93,10 @@ export async function createStreamKinds(
     }
   };
   // Three servers that elect leaders for a hundred groups at once cannot answer requests in time.
-  const atOnce = nc.info?.cluster ? 4 : kinds.length;
+  const concurrency = nc.info?.cluster ? 4 : kinds.length;
   const created: CreatedKind[] = [];
-  for (let at = 0; at < kinds.length; at += atOnce) {
-    created.push(...(await Promise.all(kinds.slice(at, at + atOnce).map(create))));
+  for (let at = 0; at < kinds.length; at += concurrency) {
+    created.push(...(await Promise.all(kinds.slice(at, at + concurrency).map(create))));
   }
   return created;
 }

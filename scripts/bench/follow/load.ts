@@ -6,7 +6,7 @@ import type { PublisherData } from "./publisher.ts";
 /** A figure counts only if the machine has carried the load. */
 export const isReached = (perSecond: number, rate: number): boolean => perSecond >= 0.95 * rate;
 
-const mostMessages = 2 ** 24;
+const maxMessages = 2 ** 24;
 
 /**
  * Publishes messages of 0.5 KB to the subjects "S0", "S1" and so on in turn. It has its own thread, so that nothing in
@@ -17,8 +17,8 @@ export class Load implements AsyncDisposable {
   readonly #streams: number;
   readonly #counts = new Int32Array(new SharedArrayBuffer(4));
   /** For each message, when it was sent and when it was acknowledged, by `clockMs`. 0: not yet. */
-  readonly #sent = new Float64Array(new SharedArrayBuffer(8 * mostMessages));
-  readonly #acknowledged = new Float64Array(new SharedArrayBuffer(8 * mostMessages));
+  readonly #sent = new Float64Array(new SharedArrayBuffer(8 * maxMessages));
+  readonly #acknowledged = new Float64Array(new SharedArrayBuffer(8 * maxMessages));
   #since = { index: 0, at: 0 };
 
   private constructor(port: number, streams: number) {

@@ -17,7 +17,7 @@ const { port, streams, counts, sent, acknowledged } = workerData as PublisherDat
 /** Text that compresses to about half, like JSON. */
 const text = randomBytes(1024 * 1024).toString("hex");
 const size = 500;
-const mostUnacknowledged = 4_000;
+const maxUnacknowledged = 4_000;
 
 const socket = connect({ port, host: "127.0.0.1", noDelay: true }).setEncoding("latin1");
 let pace = { perSecond: 0, since: 0, from: 0 };
@@ -27,7 +27,7 @@ function send(): void {
   const now = clockMs();
   const paced = pace.from + ((now - pace.since) * pace.perSecond) / 1_000;
   let batch = "";
-  for (const due = Math.min(paced, answers + mostUnacknowledged, sent.length); count < due; count++) {
+  for (const due = Math.min(paced, answers + maxUnacknowledged, sent.length); count < due; count++) {
     const at = (count * size) % (text.length - size);
     batch += `PUB S${count % streams} ack.${count} ${size}\r\n${text.slice(at, at + size)}\r\n`;
     sent[count] = now;

@@ -13,7 +13,7 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { TcpProxy, type TcpProxyOptions } from "../../../test/support/tcp-proxy.ts";
 import type { Bench, Goals, Run, RunOptions } from "./bench.ts";
 
-const atOnce = 8;
+const concurrency = 8;
 
 /** A server or a cluster with streams that are backed up, deleted and restored. */
 export class Site implements AsyncDisposable {
@@ -94,7 +94,7 @@ export class Site implements AsyncDisposable {
       program,
       afterwards: () => this.#replicated(),
     });
-    await inParallel([...this.#contents], atOnce, async ([name, before]) =>
+    await inParallel([...this.#contents], concurrency, async ([name, before]) =>
       assertSameStream(before, await readStream(this.#connection, name)),
     );
     return run;
@@ -115,7 +115,7 @@ export class Site implements AsyncDisposable {
 
   /** The first call reads the streams, so that restores can be compared with them. */
   async deleteStreams(): Promise<void> {
-    await inParallel(this.#streams, atOnce, async (name) => {
+    await inParallel(this.#streams, concurrency, async (name) => {
       if (!this.#contents.has(name)) this.#contents.set(name, await readStream(this.#connection, name));
       await this.#api.deleteStream(name);
     });
@@ -131,7 +131,7 @@ export class Site implements AsyncDisposable {
     await this.deleteStreams();
     const what = this.#streams.length > 1 ? ["account", directory] : ["stream", directory, "--no-progress"];
     const run = await this.#nats(["backup", "restore", ...what], () => this.#replicated());
-    await inParallel([...this.#contents], atOnce, async ([name, before]) => {
+    await inParallel([...this.#contents], concurrency, async ([name, before]) => {
       const { messages } = (await this.#api.streamInfo(name)).state;
       if (messages !== before.messages.length) throw new Error(`the CLI restored ${messages} messages of ${name}`);
     });

@@ -43,7 +43,7 @@ const plainer: Partial<Record<YAMLError["code"], string>> = {
 };
 
 /** A file with more faults is no configuration at all. */
-const mostFaults = 50;
+const maxFaults = 50;
 
 /** "loseAtMost", "lose_at_most" and "lose-at-most" are the same. */
 export const plainly = (name: string): string => name.toLowerCase().replace(/[-_\s]/g, "");
@@ -140,7 +140,7 @@ export class ConfigurationText {
 
   /** The same for a warning. */
   doubt(at: unknown, text: string): void {
-    if (this.#doubts.length < mostFaults) this.#doubts.push(this.#faultAt(this.#offsetOf(at), text));
+    if (this.#doubts.length < maxFaults) this.#doubts.push(this.#faultAt(this.#offsetOf(at), text));
   }
 
   /** Throws CONFIGURATION_INVALID with all faults, one a line. */
@@ -179,6 +179,6 @@ export class ConfigurationText {
   }
 
   #add(offset: number, text: string): undefined {
-    if (this.#faults.push(this.#faultAt(offset, text)) >= mostFaults) this.throwFaults();
+    if (this.#faults.push(this.#faultAt(offset, text)) >= maxFaults) this.throwFaults();
   }
 }

@@ -34,9 +34,9 @@ const repeatEveryMs = 30_000;
 export const resolvedMs = 5 * 60_000;
 const retryMs = 10_000;
 /** A receiver that has missed more messages gets a summary instead. */
-const mostWaiting = 50;
+const maxWaiting = 50;
 /** A message that is refused so often is not going to be accepted. */
-const mostRefusals = 3;
+const maxRefusals = 3;
 
 /** Sends alarms to all receivers in the background, and retries until they arrive. */
 export class AlarmService {
@@ -96,7 +96,7 @@ export class AlarmService {
       const { lasting: _lasting, ...news } = channel.listsStreams ? changes : foldIncidents(changes);
       if (hasNews(news)) waiting.push(news);
       // The first message stays, because it may be on its way.
-      if (waiting.length > mostWaiting) waiting.push(summaryOf(waiting.splice(1)));
+      if (waiting.length > maxWaiting) waiting.push(summaryOf(waiting.splice(1)));
     }
     this.#send();
   }
@@ -163,7 +163,7 @@ export class AlarmService {
         return news;
       } catch (error) {
         failure = error;
-        if (!isRefusal(error) || (queue.refusals.get(news) ?? 0) < mostRefusals) break;
+        if (!isRefusal(error) || (queue.refusals.get(news) ?? 0) < maxRefusals) break;
       }
     }
     throw failure;
@@ -175,7 +175,7 @@ export class AlarmService {
     } catch (error) {
       const count = isRefusal(error) ? (refusals.get(news) ?? 0) + 1 : 0;
       refusals.set(news, count);
-      if (count < mostRefusals) throw error;
+      if (count < maxRefusals) throw error;
       await channel.send(shortForm(sent));
       this.#report("warning", `${channel.name} rejected a notification; sent a shortened version instead`);
     }

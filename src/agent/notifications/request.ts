@@ -9,7 +9,7 @@ import type { Receiver } from "../configuration/receiver.ts";
 import { type Answer, exchange } from "./exchange.ts";
 
 const answerMs = 10_000;
-const mostRedirects = 5;
+const maxRedirects = 5;
 
 export interface Call extends Context {
   readonly method: "GET" | "POST" | "OPTIONS";
@@ -49,7 +49,7 @@ async function follow(receiver: Receiver, call: Call & { readonly signal: AbortS
     const next = location === null ? null : URL.parse(location, url.href);
     // The other redirects turn a POST into a GET without the alarm, which a login page or a home page then accepts.
     const keepsRequest = followsAll || status === 307 || status === 308;
-    if (!next || !keepsRequest || redirects === mostRedirects || next.username || next.password) {
+    if (!next || !keepsRequest || redirects === maxRedirects || next.username || next.password) {
       throw refusal(answer, next);
     }
     // Credentials are only for the server that the configuration names.

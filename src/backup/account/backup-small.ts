@@ -42,12 +42,12 @@ export async function backupSmall(
   options: BackupSmallOptions,
 ): Promise<StreamInfo[]> {
   const { parallel = 16 } = options;
-  const batchesAtOnce = Math.min(2, parallel);
-  const inEach = { ...options, parallel: Math.floor(parallel / batchesAtOnce) };
+  const batchConcurrency = Math.min(2, parallel);
+  const inEach = { ...options, parallel: Math.floor(parallel / batchConcurrency) };
   const left: StreamInfo[] = [];
   const garbage = new GarbageNudge({ everyBytes: 1 });
   // One batch is received while the previous one is written.
-  await inParallel(inBatches(streams), batchesAtOnce, async (batch) => {
+  await inParallel(inBatches(streams), batchConcurrency, async (batch) => {
     if (options.signal?.aborted) return;
     const done = await backupBatch(session, batch, inEach);
     garbage.used(1);

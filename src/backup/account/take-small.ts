@@ -17,7 +17,7 @@ import type { Taken } from "../stream/take-proven-archive.ts";
 /** Maximum size of a small stream as the server reports it, in bytes. */
 export const smallBytes = 256 * 1024;
 /** Maximum size of its archive, which up to 2.14 also has deleted messages. */
-const mostBytes = 4 * smallBytes;
+const maxBytes = 4 * smallBytes;
 
 export type TakeSmallOptions = Pick<
   ReceiveOptions,
@@ -67,7 +67,7 @@ export async function takeSmall(
   for await (const chunk of snapshot.chunks) {
     chunks.push(chunk);
     bytes += chunk.length;
-    if (bytes <= mostBytes) continue;
+    if (bytes <= maxBytes) continue;
     snapshot.cancel();
     return undefined;
   }

@@ -1,7 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Clock } from "../../system/clock.ts";
 
-const mostEnds = 8;
+const maxEnds = 8;
 /** A stream that is behind by less than either of these is near its end. */
 const near = { ms: 2_500, bytes: 128 * 1024 };
 
@@ -24,7 +24,7 @@ export class Backlog {
     this.averageBytes = bytes / Math.max(1, messages);
     const last = this.#open().at(-1);
     if (sequence <= (last?.sequence ?? this.#read())) return;
-    if (last && this.#ends.length === mostEnds) last.sequence = sequence;
+    if (last && this.#ends.length === maxEnds) last.sequence = sequence;
     else this.#ends.push({ sequence, at: this.#clock.monotonic() });
   }
 

@@ -20,7 +20,7 @@ import { askConsumers, byLatestActivity, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace, promisedMs } from "./list-pace.ts";
-import { mostTails, placeTails } from "./place-tails.ts";
+import { maxTails, placeTails } from "./place-tails.ts";
 
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
 const answersMs = 100;
@@ -28,7 +28,7 @@ const answersMs = 100;
 const listMs = 400;
 /** A list may come this much later than it is due. */
 const lateListMs = 2_000;
-const atOnce = 32;
+const concurrency = 32;
 
 /** How a stream is followed. */
 export interface StreamPromise {
@@ -244,7 +244,7 @@ export class FollowedAccount {
 
   #placeTails(): void {
     if (!this.isConnected) return;
-    const free = mostTails - this.#early.size;
+    const free = maxTails - this.#early.size;
     this.#tailed = placeTails(this.session, this.streams.values(), { free, now: this.#clock.monotonic() });
     const { session } = this;
     if (this.#tailed.size === 0 || this.#updates?.session === session || !consumersBlockLimits(session.api)) return;
@@ -312,7 +312,7 @@ export class FollowedAccount {
     if (this.#isStoreAway) return;
     const due = among.filter((stream) => stream.isDue && !stepped.has(stream));
     for (const stream of due) stepped.add(stream);
-    await inParallel(due.sort(byLatestActivity), atOnce, (stream) => this.#step(stream));
+    await inParallel(due.sort(byLatestActivity), concurrency, (stream) => this.#step(stream));
   }
 
   async #step(stream: FollowedStream): Promise<void> {
@@ -378,6 +378,6 @@ export class FollowedAccount {
     this.standing.listed(askedAt, list);
     this.#pace.streams = Math.max(this.listed.size, this.streams.size);
     this.#sizes = new Map(streams.map((info) => [info.config.name, streamUsageBytes(info)]));
-    if (this.isConnected) this.#early.update(this.session, unknown.filter(isWaiting), mostTails - this.#tailed.size);
+    if (this.isConnected) this.#early.update(this.session, unknown.filter(isWaiting), maxTails - this.#tailed.size);
   }
 }

@@ -44,7 +44,7 @@ export interface Asked {
 
 /** A step that took longer has left a backlog. After this many, the link is just slow. */
 const promptMs = 400;
-const mostSlowSteps = 5;
+const maxSlowSteps = 5;
 
 const countedFields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"] as const;
 
@@ -181,7 +181,7 @@ export class FollowedStream {
     try {
       const began = this.#clock.monotonic();
       await this.#step(session, isUrgent);
-      this.hasCaughtUp ||= this.#clock.monotonic() - began < promptMs || ++this.#slowSteps >= mostSlowSteps;
+      this.hasCaughtUp ||= this.#clock.monotonic() - began < promptMs || ++this.#slowSteps >= maxSlowSteps;
       // Nothing else may wake it for another try.
       this.#hasChanged ||= !this.hasCaughtUp;
       return undefined;

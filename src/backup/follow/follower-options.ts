@@ -41,7 +41,7 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   /** Nothing is read from a further server until this has resolved. Default: any server is the site. */
   readonly confirmSite?: ConfirmSite | undefined;
   /** Streams with more to read are left to the caller. */
-  readonly mostSnapshotBytes?: number | undefined;
+  readonly maxSnapshotBytes?: number | undefined;
   /** Called once at the end: connects again, and tells of new accounts with `expect`. */
   readonly lookAtEnd?: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** Without it, only this process learns of stalled streams. */

@@ -33,11 +33,11 @@ const patienceMs = 300;
 /** A backup waits at most this long in each second, so that it ends even if the log never rests. */
 const precedenceMs = 600;
 /** Up to this many streams are also listed between two ticks. A request costs as much as some streams. */
-const [mostGlanced, streamsPerRequest] = [100, 10];
+const [maxGlanced, streamsPerRequest] = [100, 10];
 /** From the signal until the last changes must be read, and be stored. A container is killed after 10 s. */
 const endMs = { patient: { read: 5_500, stored: 7_000 }, brief: { read: 2_000, stored: 4_000 } };
 const notesMs = 1_000;
-const atOnce = 16;
+const concurrency = 16;
 
 /** Writes what happens to streams into the log, starting from the snapshots that it learns of. */
 export class Follower {
@@ -184,7 +184,7 @@ export class Follower {
     const fresh = sessions.filter(({ account }) => !this.#accounts.has(account));
     this.#servers.add(confirmed);
     for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
-    await inParallel(fresh, atOnce, ({ account, session }) => this.#accountOf(account, session).prepare());
+    await inParallel(fresh, concurrency, ({ account, session }) => this.#accountOf(account, session).prepare());
   }
 
   /** From now on, a stream of these accounts that has no chain waits for a snapshot of its own. */
@@ -204,7 +204,7 @@ export class Follower {
       if (!session.api.connection.isClosed()) owner.session = session;
     }
     const stored = results.filter((one) => one.status === "stored").filter(this.#options.isWanted);
-    await inParallel(stored, atOnce, (result) => this.#chains.learn(result, began));
+    await inParallel(stored, concurrency, (result) => this.#chains.learn(result, began));
     this.#chains.dropVanished(snapshot.streams);
     const keys = new Set(stored.map(keyOf));
     this.#state.strangers = this.#state.strangers.filter((one) => !keys.has(keyOf(one)));
@@ -230,7 +230,7 @@ export class Follower {
       if (!signal.aborted) this.#beginSnapshots(this.waiting);
       const accounts = [...this.#accounts.values()];
       const cost = accounts.reduce((sum, { listed }) => sum + streamsPerRequest + listed.size, 0);
-      if (cost <= mostGlanced && !signal.aborted) for (const account of accounts) account.glance();
+      if (cost <= maxGlanced && !signal.aborted) for (const account of accounts) account.glance();
       await next;
       if (!signal.aborted) this.#beginSnapshots(this.waiting);
     }
@@ -253,14 +253,14 @@ export class Follower {
   }
 
   #beginSnapshots(waiting: readonly WaitingStream[]): void {
-    const { snapshot, audit, mostSnapshotBytes = Number.POSITIVE_INFINITY } = this.#options;
+    const { snapshot, audit, maxSnapshotBytes = Number.POSITIVE_INFINITY } = this.#options;
     if (!snapshot) return;
     // Regular snapshots try again what one of these has reported.
     const strangers = this.#state.strangers
       .filter((one) => one.stream !== "*" && !this.#attempts.isReported(one))
       .map((one) => ({ account: one.account, key: keyOf(one), isGone: false, bytes: laneBytes.medium }));
     const reachable = waiting.filter(({ account }) => this.#accounts.get(account)?.isConnected);
-    const own = [...reachable, ...strangers].filter(({ bytes }) => bytes <= mostSnapshotBytes);
+    const own = [...reachable, ...strangers].filter(({ bytes }) => bytes <= maxSnapshotBytes);
     const byKey = new Map([...(audit?.waiting ?? []), ...own].map((stream) => [stream.key, stream]));
     this.#snapshots.begin(
       [...byKey.values()],

@@ -4,8 +4,8 @@ import type { FollowedStream } from "./followed-stream.ts";
 import { lanes } from "./tail.ts";
 
 /** The most consumers that Relight keeps open in an account, and how many of them get a connection of their own. */
-export const mostTails = 256;
-const mostOwnLanes = 4;
+export const maxTails = 256;
+const maxOwnLanes = 4;
 /** Messages in a second from which a faster lane pays. */
 const laneMessages = { shared: 20, own: 4_000 };
 /** A stream without a message for this long is quiet. */
@@ -33,7 +33,7 @@ export function placeTails(
     const { feed, info, activity, isStepping } = stream;
     if (isStepping || feed.needsProof) continue;
     const messages = isBusy(stream) ? activity.messages : 0;
-    const mayOwn = messages >= laneMessages.own && own < mostOwnLanes;
+    const mayOwn = messages >= laneMessages.own && own < maxOwnLanes;
     const lane = mayOwn ? "own" : messages >= laneMessages.shared ? "shared" : "api";
     if (!chosen.has(stream)) feed.closeTail();
     else if (!feed.tail || lanes.indexOf(lane) > lanes.indexOf(feed.tail.lane)) {

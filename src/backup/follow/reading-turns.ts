@@ -5,9 +5,9 @@ import { inTurns, type Turns } from "../../system/in-parallel.ts";
 const [kib, mib] = [1024, 1024 * 1024];
 /** By how much a reading makes the server send at once. Small ones have their own turns, so they never queue behind a flood. */
 const sizes = [
-  { upToBytes: 64 * kib, atOnce: 128, turnBytes: mib },
-  { upToBytes: 512 * kib, atOnce: 16, turnBytes: 4 * mib },
-  { upToBytes: Number.POSITIVE_INFINITY, atOnce: 2, turnBytes: 8 * mib },
+  { upToBytes: 64 * kib, concurrency: 128, turnBytes: mib },
+  { upToBytes: 512 * kib, concurrency: 16, turnBytes: 4 * mib },
+  { upToBytes: Number.POSITIVE_INFINITY, concurrency: 2, turnBytes: 8 * mib },
 ] as const;
 /** A reading whose server sends nothing for this long goes on outside the turns. */
 const silentMs = 2_000;
@@ -33,7 +33,7 @@ interface Queue {
 export class ReadingTurns {
   readonly #context: Pick<Context, "clock">;
   readonly #hasRoom: () => boolean;
-  readonly #queues: readonly Queue[] = sizes.map((one) => ({ ...one, turns: inTurns(one.atOnce), waiting: 0 }));
+  readonly #queues: readonly Queue[] = sizes.map((one) => ({ ...one, turns: inTurns(one.concurrency), waiting: 0 }));
 
   /** `hasRoom`: false while readings pause for the store. */
   constructor(context: Pick<Context, "clock">, hasRoom: () => boolean) {

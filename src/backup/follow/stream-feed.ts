@@ -3,7 +3,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { checkSameStream } from "../../jetstream/capture/capture-stream.ts";
 import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
-import { mostInFlight } from "../../jetstream/capture/read-by-message-get.ts";
+import { maxInFlight } from "../../jetstream/capture/read-by-message-get.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { type MessageSink, readFromSequence } from "../repository/read-messages.ts";
@@ -158,10 +158,12 @@ export class StreamFeed {
     if (info.state.messages === 0 || info.state.first_seq > buffer.last) this.needsProof = false;
     if (buffer.last >= last && !this.needsProof) return;
     // A consumer sends all that it has, and requests bring one message each.
-    const mostAtOnce = allowsTail(session, info) ? Number.POSITIVE_INFINITY : mostInFlight * this.backlog.averageBytes;
+    const maxConcurrency = allowsTail(session, info)
+      ? Number.POSITIVE_INFINITY
+      : maxInFlight * this.backlog.averageBytes;
     for (let isAll = false; !isAll; ) {
       this.isQueued = true;
-      isAll = await writer.turns.take(Math.min(this.backlog.bytes, mostAtOnce), async (turn) => {
+      isAll = await writer.turns.take(Math.min(this.backlog.bytes, maxConcurrency), async (turn) => {
         this.isQueued = false;
         await writer.room();
         this.#refuseClosed();

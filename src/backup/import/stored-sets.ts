@@ -23,10 +23,10 @@ export interface StoredSet {
 }
 
 /** The maximum depth of the search in nested directories. */
-const mostLevels = 4;
+const maxLevels = 4;
 
 /** Reads a stream backup, an account backup, or a directory of such backups. Throws the errors of `readBackup`. */
-export async function readStoredSets(path: string, levels = mostLevels): Promise<readonly StoredSet[]> {
+export async function readStoredSets(path: string, levels = maxLevels): Promise<readonly StoredSet[]> {
   let missing: unknown;
   const found = await readOwnSets(path).catch((error: unknown) => {
     missing = error;

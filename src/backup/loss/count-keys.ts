@@ -29,7 +29,7 @@ export interface KeyCount {
 type Reader = Pick<Session, "api" | "dedicate">;
 
 /** A larger bucket is read only once its count may be off by this share, so that a backup costs what has changed. */
-const [smallMessages, mostError] = [2_000, 0.05];
+const [smallMessages, maxError] = [2_000, 0.05];
 
 /** Whether its keys are counted. A mirror only follows its origin. Pure. */
 export const hasKeys = ({ config }: Pick<StreamInfo, "config">): boolean =>
@@ -63,7 +63,7 @@ export async function countKeys(
     const error = (known?.keyLevel?.error ?? before) + fresh + Math.min(before, changed);
     const all = Math.min(subjects, before + fresh);
     const estimate = { keys: subjects - all, through, markers: { all, fresh }, deletions: fresh, error };
-    if (error === 0 || (state.messages > smallMessages && error < mostError * estimate.keys)) return estimate;
+    if (error === 0 || (state.messages > smallMessages && error < maxError * estimate.keys)) return estimate;
   }
   // A backup that has read on has deletions that `info` does not show.
   const counted = through > state.last_seq ? await session.api.streamInfo(config.name) : info;

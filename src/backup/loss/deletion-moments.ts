@@ -7,7 +7,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 
-const atOnce = 64;
+const concurrency = 64;
 
 /**
  * The times at which an undo reads a follower's log; RFC 3339. Ordinary deletions may precede the accident, so there are
@@ -58,7 +58,7 @@ export async function objectDeletionMoments(
       },
     );
     const times: number[] = [];
-    await inParallel(sequences, atOnce, async (seq) => {
+    await inParallel(sequences, concurrency, async (seq) => {
       throwIfCancelled(context);
       const { data = "", time = "" } = (await getMessage(api, config.name, { seq })) ?? {};
       if (objectDescription({ payload: Buffer.from(data, "base64") })?.deleted) times.push(Date.parse(time));

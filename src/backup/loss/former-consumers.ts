@@ -21,7 +21,7 @@ const rememberedMs = 30 * dayMs;
 /** Changes of one consumer within this time are one accident, such as a bad deploy and its rollback. */
 const togetherMs = dayMs;
 /** Some applications make a durable consumer for each of their instances. */
-const mostRemembered = 100;
+const maxRemembered = 100;
 
 /** The last backup of a stream. */
 export interface ConsumersBefore {
@@ -112,7 +112,7 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
     .filter((one) => one.cause === "ahead" || Date.parse(one.foundAt) > (newest.get(one.name) ?? 0) - togetherMs)
     .filter((one) => stillMatters(one, live.get(one.name), now.config));
   const dropped = new Set(
-    [...open.filter(hasConsumerExpired), ...open.filter((one) => !hasConsumerExpired(one))].slice(0, -mostRemembered),
+    [...open.filter(hasConsumerExpired), ...open.filter((one) => !hasConsumerExpired(one))].slice(0, -maxRemembered),
   );
   return open.filter((one) => !dropped.has(one));
 }

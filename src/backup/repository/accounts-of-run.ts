@@ -42,7 +42,7 @@ export async function accountsOfRun<Given extends Options>(
     serverTime: async () => api && (await serverTime(api)),
     record: async () => undefined,
     async visit(_known, _selection, work) {
-      const { done, failed } = await inEachAccount(given, { accounts, atOnce: 1 }, work);
+      const { done, failed } = await inEachAccount(given, { accounts, concurrency: 1 }, work);
       const failedAccounts = [
         ...(given.unreachable ?? []),
         ...failed.map(({ account: { account }, error }) => ({ account, error })),
@@ -53,7 +53,7 @@ export async function accountsOfRun<Given extends Options>(
     },
     async revisit(names, work) {
       const wanted = accounts.filter(({ account }) => names.includes(account));
-      const { failed } = await inEachAccount(given, { accounts: wanted, atOnce: 1 }, work);
+      const { failed } = await inEachAccount(given, { accounts: wanted, concurrency: 1 }, work);
       return failed.map(({ account: { account }, error }) => ({ account, error }));
     },
   };

@@ -12,7 +12,7 @@ import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
 /** A run compacts at most this many bytes of a stream, so that new messages are not committed late. */
-const mostBytes = 256 * 1024 * 1024;
+const maxBytes = 256 * 1024 * 1024;
 /** The work on a group is lost if one of its messages is deleted meanwhile, so groups are small. */
 const groupBytes = 2 * 1024 * 1024;
 
@@ -31,7 +31,7 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   const replacements = new Map<Segment, readonly Segment[]>();
   let bytes = 0;
   for (const { segments, liveBytes } of groupsOf(needed, live, isSparse)) {
-    if (bytes >= mostBytes) break;
+    if (bytes >= maxBytes) break;
     bytes += liveBytes;
     const written = await writeAgain(context, stored, segments);
     if (written === undefined) continue;

@@ -10,7 +10,7 @@ import { readBlocks, suitsBlocks } from "./read-blocks.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
-const mostReadings = 8;
+const maxReadings = 8;
 
 export interface ExactReading extends Context {
   /** The first sequence to read. */
@@ -50,7 +50,7 @@ export async function readExactly(
   let seen = first;
   let next = from;
   let earliest: ExactState | undefined;
-  for (let reading = 0; reading < mostReadings; reading++) {
+  for (let reading = 0; reading < maxReadings; reading++) {
     if (reading > 0) seen = await seeStream(session, first.info.config.name, now, { signal, clock });
     const exact = await exactState(session, seen, { known, now });
     if (exact === undefined) return undefined;

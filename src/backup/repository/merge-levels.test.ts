@@ -7,7 +7,7 @@ import { planFrugalMerges, planSegmentMerges } from "./merge-levels.ts";
 const mib = 1024 * 1024;
 
 /** Plays backups of `kib` each, whose messages compress `ratio` times. One sequence stands for one KiB. */
-function play(backups: number, kib: number, ratio: number): { mostPacks: number; rewrites: number } {
+function play(backups: number, kib: number, ratio: number): { maxPacks: number; rewrites: number } {
   let packs = 0;
   const write = (first: number, last: number): Segment[] => {
     const pack = String(packs++);
@@ -19,7 +19,7 @@ function play(backups: number, kib: number, ratio: number): { mostPacks: number;
     });
   };
   const segments: Segment[] = [];
-  let [rewritten, mostPacks] = [0, 0];
+  let [rewritten, maxPacks] = [0, 0];
   for (let run = 0; run < backups; run++) {
     for (const group of planSegmentMerges(segments, SequenceRanges.from([[1, backups * kib]]), () => true)) {
       const [first, last] = [group.segments[0], group.segments.at(-1)] as [Segment, Segment];
@@ -27,10 +27,10 @@ function play(backups: number, kib: number, ratio: number): { mostPacks: number;
       rewritten += group.liveBytes;
     }
     segments.push(...write(run * kib + 1, (run + 1) * kib));
-    mostPacks = Math.max(mostPacks, new Set(segments.map(({ pack }) => pack)).size);
+    maxPacks = Math.max(maxPacks, new Set(segments.map(({ pack }) => pack)).size);
   }
   assert.ok(segments.every(({ first }, index) => first === (segments[index - 1]?.last ?? 0) + 1));
-  return { mostPacks, rewrites: rewritten / (backups * kib * 1024) };
+  return { maxPacks, rewrites: rewritten / (backups * kib * 1024) };
 }
 
 describe("the levels of merges", () => {
@@ -40,8 +40,8 @@ describe("the levels of merges", () => {
       [1_000, 130, 1, 2],
       [200, 1_500, 5, 2],
     ] as const) {
-      const { mostPacks, rewrites } = play(backups, kib, ratio);
-      assert.ok(mostPacks <= 32 && rewrites > 0 && rewrites <= most, `${kib} KiB: ${mostPacks}, ${rewrites}`);
+      const { maxPacks, rewrites } = play(backups, kib, ratio);
+      assert.ok(maxPacks <= 32 && rewrites > 0 && rewrites <= most, `${kib} KiB: ${maxPacks}, ${rewrites}`);
     }
   });
 

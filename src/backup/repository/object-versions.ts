@@ -23,7 +23,7 @@ interface Named {
 }
 
 /** A put that is forgotten counts as unfinished, until the server confirms its chunks. */
-const mostRemembered = 20_000;
+const maxRemembered = 20_000;
 
 /**
  * Notes which versions of objects a reading got. A new version purges the chunks of the old one, so a slow reading can
@@ -53,14 +53,14 @@ export class ObjectVersions {
       const name = meta?.name ?? subject;
       const isWhole = chunks.length >= chunkCount;
       this.#versions.push({ name, subject, sequence, chunkSubject, chunkCount, chunks, isWhole });
-      if (this.#versions.length > 2 * mostRemembered) this.#versions = this.#versions.slice(-mostRemembered);
+      if (this.#versions.length > 2 * maxRemembered) this.#versions = this.#versions.slice(-maxRemembered);
     }
   }
 
   #chunksOf(subject: string): number[] {
     const chunks = this.#chunks.get(subject) ?? [];
     this.#chunks.set(subject, chunks);
-    if (this.#chunks.size > mostRemembered) this.#chunks.delete(this.#chunks.keys().next().value as string);
+    if (this.#chunks.size > maxRemembered) this.#chunks.delete(this.#chunks.keys().next().value as string);
     return chunks;
   }
 

@@ -58,7 +58,7 @@ export interface BackupPlan {
 }
 
 /** Streams that are looked at in parallel. */
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Predicts a backup from the stream states alone. It reads no messages and changes nothing, so it cannot detect
@@ -94,7 +94,7 @@ export async function planBackup(
     unexpected.push(...lost.map((note) => deletions.explain(note, note)));
     if (unlisted) unexpected.push(unlisted);
     const planned: (PlannedStream | FailedStream)[] = [...silent];
-    await inParallel(streams, atOnce, async (info) => {
+    await inParallel(streams, concurrency, async (info) => {
       options.signal?.throwIfAborted();
       const stream = { account: one.account, stream: info.config.name };
       try {

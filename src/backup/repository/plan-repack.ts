@@ -42,9 +42,9 @@ interface PackUse {
   readonly streams: Map<StreamEntry, number>;
 }
 
-const atOnce = 8;
+const concurrency = 8;
 /** To look up more packs than this costs as much as to list them all. */
-const mostLookedUp = 500;
+const maxLookedUp = 500;
 
 /**
  * Finds the packs that are due and may hold deleted messages. `entries`: those of the new snapshot. A pack does not say
@@ -124,7 +124,7 @@ async function objectsOf(
   const found = packs.flatMap((pack) => run.packs.get(pack) ?? []);
   const open = new Set(packs.flatMap((pack) => (run.packs.get(pack) ? [] : pack)).sort());
   while (open.size > 0) {
-    if (store.lookUp === undefined || open.size > mostLookedUp)
+    if (store.lookUp === undefined || open.size > maxLookedUp)
       return [...found, ...(await repository.packs()).filter(({ id }) => open.has(id))];
     for (const [id, object] of await lookUpPacks(store, [...open])) if (open.delete(id) && object) found.push(object);
   }
@@ -139,7 +139,7 @@ async function eachUser(
   take: (entry: StreamEntry, record: StreamRecord | undefined) => void,
 ): Promise<void> {
   const users = entries.filter((entry) => exists(entry) && entry.packs.some((pack) => packs.has(pack)));
-  await inParallel(users, atOnce, async (entry) => {
+  await inParallel(users, concurrency, async (entry) => {
     signal?.throwIfAborted();
     take(entry, await repository.readRecord(entry.record).catch(unlessUnreadable));
   });

@@ -14,7 +14,7 @@ import { snapshotDisturbsDeletes } from "./state-budget.ts";
 /** For a smaller stream, the server saves less than a tenth of a second. */
 const leastBytes = 64 * 1024 * 1024;
 /** A delivery costs the server by the message, and a snapshot by the byte. They cost the same at about this size. */
-const mostMessageBytes = 1024;
+const maxMessageBytes = 1024;
 /** A slower snapshot is given up, because it can block deletions and other snapshots. */
 const pace = { bytesPerMs: 20_000, afterMs: 5_000 };
 
@@ -26,7 +26,7 @@ export function suitsBlocks(
   const { writes, endStatus: hasFlowControl } = versionRules(serverVersion);
   // Behind a leaf connection, the version is that of another server.
   if (writes !== "v1" || !hasFlowControl || topology === "unknown" || config.storage === "memory") return false;
-  const isCheaper = state.bytes >= leastBytes && state.bytes / state.messages <= mostMessageBytes;
+  const isCheaper = state.bytes >= leastBytes && state.bytes / state.messages <= maxMessageBytes;
   return isCheaper && !snapshotDisturbsDeletes({ config }, serverVersion);
 }
 

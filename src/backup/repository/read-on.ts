@@ -22,9 +22,9 @@ export interface ReadStream extends ExactState, Pick<StreamRecord, "through" | "
 }
 
 /** An object is put in many steps, so a pass can end between them. */
-const mostObjectPasses = 12;
+const maxObjectPasses = 12;
 /** Publishers that never pause can be inside a batch at the end of many passes. */
-const mostBatchPasses = 40;
+const maxBatchPasses = 40;
 /** A reader that is slower than the publishers must stop somewhere: this long after its planned end. */
 const overtimeMs = 2_000;
 
@@ -106,7 +106,7 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
 async function readObjects(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { sink, info, through } = read;
   let names: readonly string[] = [];
-  for (let pass = 0; pass < mostObjectPasses; pass++) {
+  for (let pass = 0; pass < maxObjectPasses; pass++) {
     const hasCaughtUp = await readPass(context, read);
     names = (await sink.writes.objects?.unfinished(context.session.api, info.config.name, through)) ?? [];
     if (names.length === 0 && hasCaughtUp) return undefined;
@@ -125,7 +125,7 @@ async function finishBatch(context: StoreContext, read: ReadStream): Promise<str
     return isOpen || (overwrites && sequence > through && sink.taken.above(sequence - position).count < position);
   };
   let idle = 0;
-  for (let pass = 0; pass < mostBatchPasses && isPartial(); pass++) {
+  for (let pass = 0; pass < maxBatchPasses && isPartial(); pass++) {
     const { sequence: last, isOpen } = sink.writes.last;
     await readPass(context, read, isOpen ? upToCommit(sink, overwrites) : undefined);
     if (sink.writes.last.sequence > last) continue;

@@ -21,7 +21,7 @@ export type SiteSource = Pick<SiteAccess, "system" | "survey" | "open">;
 type Named = Pick<StreamEntry, "account" | "stream">;
 
 /** Most accounts are small, so a run mostly waits for their connections and lists. */
-const accountsAtOnce = 6;
+const accountConcurrency = 6;
 
 const cutOffHint = (domain: string): string =>
   `Check the domain's leaf node connection. If the domain was removed permanently, skip it with ${Flag.exclude} ${shellCommand`${`*@${domain}/*`}`}.`;
@@ -79,7 +79,7 @@ export class SiteAccounts implements AccountsOfRun {
     known: ReadonlyMap<string, StreamEntry>,
     selection: BackupSelection,
     work: (account: NamedSession) => Promise<Result>,
-    { atOnce = accountsAtOnce } = {},
+    { concurrency = accountConcurrency } = {},
   ): Promise<Visited<Result>> {
     const listed = new Set<string>();
     const vanished: StreamEntry[] = [];
@@ -91,12 +91,16 @@ export class SiteAccounts implements AccountsOfRun {
     const stored = Map.groupBy(known.values(), ({ account }) => account);
     const wanted = this.#wanted(stored, selection);
     const accounts = [...wanted.keys()];
-    const { done, failed } = await inEachAccount({ signal: this.#signal }, { accounts, atOnce }, async (account) => {
-      await using session = await this.#open(account);
-      const result = await work({ session, account });
-      listed.add(account);
-      return result;
-    });
+    const { done, failed } = await inEachAccount(
+      { signal: this.#signal },
+      { accounts, concurrency },
+      async (account) => {
+        await using session = await this.#open(account);
+        const result = await work({ session, account });
+        listed.add(account);
+        return result;
+      },
+    );
     for (const { account, error } of failed) {
       // A deleted account lets nobody in, so the system account has to bear witness.
       // Servers without a meta leader may not have loaded the account's streams, so they prove nothing.
@@ -132,7 +136,7 @@ export class SiteAccounts implements AccountsOfRun {
   ): Promise<readonly FailedAccount[]> {
     const { failed } = await inEachAccount(
       { signal: this.#signal },
-      { accounts, atOnce: accountsAtOnce },
+      { accounts, concurrency: accountConcurrency },
       async (account) => {
         await using session = await this.#open(account);
         await work({ session, account });

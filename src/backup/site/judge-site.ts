@@ -117,7 +117,7 @@ async function judgeComeback(
 }
 
 /** Restarted servers that look like the last ones are compared with the backups of this many stays. */
-const mostStaysCompared = 4;
+const maxStaysCompared = 4;
 
 /** The index of the stay that the servers had before other servers came, or -1. */
 async function earlierStay(
@@ -165,7 +165,7 @@ async function earlierStay(
   // The servers that a restore has replaced may be back under the same names and address.
   if (kinship.kind === "behind" && hasNothingSince && replaced >= 0 && (await continuesStay(replaced))) return replaced;
   if (!isContrary(kinship)) return -1;
-  for (let at = stays.length - 2; at >= Math.max(0, stays.length - 1 - mostStaysCompared); at--) {
+  for (let at = stays.length - 2; at >= Math.max(0, stays.length - 1 - maxStaysCompared); at--) {
     if (await continuesStay(at)) return at;
   }
   return -1;

@@ -26,7 +26,7 @@ export interface LiveAccount {
 }
 
 /** A few accounts tell as much as hundreds. */
-const mostAccounts = 3;
+const maxAccounts = 3;
 
 /** The servers that a command is connected to. It asks them nothing until their streams are needed, and then once. */
 export class LiveSite implements AsyncDisposable {
@@ -56,14 +56,14 @@ export class LiveSite implements AsyncDisposable {
     const ordered = [...ways].sort(([a], [b]) => Number(preferred.has(b)) - Number(preferred.has(a)));
     const found: LiveAccount[] = [];
     let failure: RelightError | undefined;
-    for (const [account, open] of ordered.slice(0, 2 * mostAccounts)) {
+    for (const [account, open] of ordered.slice(0, 2 * maxAccounts)) {
       const knownStreams = (preferred.get(account) ?? []).map(({ stream }) => stream);
       if (!this.#listed.has(account)) this.#listed.set(account, list(account, open, knownStreams));
       try {
         const live = await (this.#listed.get(account) as Promise<LiveAccount>);
         // The result then depends on the known streams, and the next site has other ones.
         if (live.listError) this.#listed.delete(account);
-        if (found.push(live) === mostAccounts) break;
+        if (found.push(live) === maxAccounts) break;
       } catch (error) {
         this.#context.signal?.throwIfAborted();
         if (isRelightError(error, "STREAM_OFFLINE")) this.#listed.delete(account);

@@ -38,7 +38,7 @@ export const hadLastMessages = (kinship: Kinship | undefined): boolean =>
 export const isContrary = ({ kind }: Kinship): boolean => kind === "fork" || kind === "foreign";
 
 /** Streams of one account that are compared with their backups. */
-const mostStreams = 8;
+const maxStreams = 8;
 
 /**
  * Compares the live streams with the backups of the repository's site, as of `until`. It looks at a few streams of a
@@ -68,7 +68,7 @@ export async function siteLineage(
     const onServer = await serverClock(repository, one);
     const pairs = streams.map((info) => ({ info, entry: entries.get(keyOf({ account, stream: info.config.name })) }));
     const backedUp = pairs.flatMap(({ info, entry }) => (entry ? [{ info, entry }] : []));
-    for (const { info, entry } of backedUp.sort(mostTellingFirst).slice(0, mostStreams)) {
+    for (const { info, entry } of backedUp.sort(maxTellingFirst).slice(0, maxStreams)) {
       // A stream that cannot be read tells nothing.
       const record = await repository.readRecord(entry.record).catch(ignoring());
       const looking = record && relationOf({ ...context, repository, session }, record, info, onServer(entry.takenAt));
@@ -132,7 +132,7 @@ async function byProcesses(
 }
 
 /** An empty stream tells little. A copy of a site differs from it in the streams that somebody writes to. */
-const mostTellingFirst = (a: { readonly info: StreamInfo }, b: { readonly info: StreamInfo }): number =>
+const maxTellingFirst = (a: { readonly info: StreamInfo }, b: { readonly info: StreamInfo }): number =>
   Math.sign(b.info.state.messages) - Math.sign(a.info.state.messages) ||
   Date.parse(b.info.state.last_ts) - Date.parse(a.info.state.last_ts);
 

@@ -85,14 +85,14 @@ export function evaluateBackup(evidence: BackupEvidence): BackupVerdict {
   return { complete: problems.length === 0, problems, notes, required, found };
 }
 
-const mostGaps = 5;
+const maxGaps = 5;
 
 /** The sequences from `first` to `last` that are not in `ranges`: "7, 20-31". */
 function gaps(ranges: SequenceRanges, first: number, last: number): string {
   const missing = SequenceRanges.from([[first, last]]).difference(ranges);
   const named: string[] = [];
   for (const [from, to] of missing) {
-    if (named.length === mostGaps) return `${named.join(", ")}, ...`;
+    if (named.length === maxGaps) return `${named.join(", ")}, ...`;
     named.push(from === to ? `${from}` : `${from}-${to}`);
   }
   return named.join(", ");

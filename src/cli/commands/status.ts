@@ -146,7 +146,7 @@ const renderer: Renderer<readonly SiteStatus[]> = {
   },
 };
 
-const mostShown = 10;
+const maxShown = 10;
 
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
@@ -185,10 +185,10 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
   if (notChecked) printText(`${notChecked}\n`);
   if (holds.length > 0)
     printText(suggest(hintWith`${summarizeHolds(holds)} For details: ${suggested`relight snapshots`}\n`));
-  for (const one of others.slice(0, mostShown))
+  for (const one of others.slice(0, maxShown))
     printText(`\n${one.fault.state === "wrong" ? "Critical" : "Warning"}: ${details(one)}`);
-  if (others.length > mostShown)
-    printText(`\n${countText(others.length - mostShown, "more problem")} not shown. Use ${Flag.json} to list all.\n`);
+  if (others.length > maxShown)
+    printText(`\n${countText(others.length - maxShown, "more problem")} not shown. Use ${Flag.json} to list all.\n`);
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
     const last = seenAt === null ? "never started" : `not running since ${timeText(seenAt)}`;

@@ -50,7 +50,7 @@ async function readConfig(path: string): Promise<StreamConfig> {
   const { settleConfigValues } = await import("../../formats/directory/config-values.ts");
   const bytes = await readLimited(path, { kind: "a stream's configuration", code: "USAGE" });
   const name = `${Flag.streamConfig} ${path}`;
-  const { value, lines } = readEditedJson(bytes, { name, code: "USAGE", mostValues: 200_000 });
+  const { value, lines } = readEditedJson(bytes, { name, code: "USAGE", maxValues: 200_000 });
   const document = value as { name?: unknown; config?: StreamConfig; configuration?: unknown } | null;
   if (typeof document?.configuration === "string") {
     const { parseConfigEntry } = await import("../../formats/directory/config-layout.ts");

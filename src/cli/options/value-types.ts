@@ -6,7 +6,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { FlagDeclaration, ValueType } from "../../hints/flags/flag-declaration.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { DataSubset } from "../../repository/data-subset.ts";
-import { mostShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
+import { maxShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { parseMessageTime, parseMoment, snapshotName } from "./moments.ts";
 import {
   collect,
@@ -56,7 +56,7 @@ function shardOrNone(text: string): Shard | undefined {
   const shard = parseShard(text);
   if (shard || text === "") return shard;
   throw new InvalidArgumentError(
-    `Expected INDEX/COUNT, e.g. 0/4. The index starts at 0, and the maximum count is ${mostShards}.`,
+    `Expected INDEX/COUNT, e.g. 0/4. The index starts at 0, and the maximum count is ${maxShards}.`,
   );
 }
 

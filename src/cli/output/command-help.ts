@@ -9,7 +9,7 @@ const common = /^--(?:repository|server|context|system-context|yes|dry-run|json|
 /** Many commands have these, and few runs. */
 const rare = /^--(?:site|to-site|as-of|identity|no-progress|help|(?:to-)?(?:password|limit|s3|azure|gs)-.*)$/;
 /** A command with more flags of its own shows only those of its examples. */
-const mostOwn = 9;
+const maxOwn = 9;
 
 /** The help of a command, with its examples before its flags. Without `isAll`, it has only the common flags. */
 export function commandHelp(command: Command, isAll: boolean, width: number): string {
@@ -24,8 +24,8 @@ export function commandHelp(command: Command, isAll: boolean, width: number): st
   const isCommon = (option: Option): boolean =>
     common.test(option.long ?? "") ||
     inExamples.has(option.long ?? "-") ||
-    (own.length <= mostOwn && own.includes(option));
-  const hidden = isAll || all.length <= mostOwn ? [] : all.filter((option) => !isCommon(option));
+    (own.length <= maxOwn && own.includes(option));
+  const hidden = isAll || all.length <= maxOwn ? [] : all.filter((option) => !isCommon(option));
   help.visibleOptions = () => all.filter((option) => !hidden.includes(option));
   const [usage, description, ...lists] = help.formatHelp(command, help).trimEnd().split("\n\n");
   const more =

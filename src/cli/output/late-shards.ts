@@ -10,7 +10,7 @@ import { countText, shortNameList } from "../../text/text.ts";
 import { printMessage, printWarning } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
-const mostShown = 5;
+const maxShown = 5;
 
 /** Begins a summary. The shard may come from the environment, and nobody should take its streams for all. */
 export const ofShard = (shard: Shard | undefined): string => (shard ? `shard ${shardText(shard)}, ` : "");
@@ -19,9 +19,9 @@ export const ofShard = (shard: Shard | undefined): string => (shard ? `shard ${s
 export function printLateShards(late: readonly LateShard[], { withHint = true } = {}): void {
   const [first] = late;
   if (first === undefined) return;
-  for (const one of late.slice(0, mostShown)) printWarning(`${lateShardText(one)}\n`);
-  if (late.length > mostShown)
-    printWarning(`backups are also overdue for ${countText(late.length - mostShown, "more shard")}\n`);
+  for (const one of late.slice(0, maxShown)) printWarning(`${lateShardText(one)}\n`);
+  if (late.length > maxShown)
+    printWarning(`backups are also overdue for ${countText(late.length - maxShown, "more shard")}\n`);
   const command = suggested`relight backup --shard ${shardText(first.shard)}`;
   if (withHint)
     printMessage(

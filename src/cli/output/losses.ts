@@ -13,9 +13,9 @@ import { suggest } from "./suggest.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
-const mostShown = 10;
+const maxShown = 10;
 /** More streams of an account get one command together. */
-const mostUndone = 3;
+const maxUndone = 3;
 
 /** Prints what a run did not expect. Streams with the same text share a line, and many similar texts are cut to one. */
 export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one: Named) => string): void {
@@ -23,9 +23,9 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
     const label = code === "failed" ? "FAILED" : "NOTE  ";
     const groups = [...Map.groupBy(alike, ({ text }) => text)];
     // Failures may each have a cause of their own.
-    const rest = code !== "failed" && groups.length > mostShown ? groups.splice(1) : [];
+    const rest = code !== "failed" && groups.length > maxShown ? groups.splice(1) : [];
     for (const [text, streams] of groups) {
-      const names = shortNameList(streams.map(nameOf), code === "failed" ? streams.length : mostShown);
+      const names = shortNameList(streams.map(nameOf), code === "failed" ? streams.length : maxShown);
       printText(`${label}  ${names === "*" ? "" : `${names}: `}${text}\n`);
     }
     const others = rest.flatMap(([, streams]) => streams.map(nameOf));
@@ -37,7 +37,7 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
 /** Prints the commands that bring back what these streams have lost. */
 export function printUndoCommands(lost: readonly Named[], goneAccounts: readonly string[] = []): void {
   if (lost.some(({ account }) => goneAccounts.includes(account))) {
-    const patterns = goneAccounts.length > mostUndone ? [] : goneAccounts.map((account) => `${account}/*`);
+    const patterns = goneAccounts.length > maxUndone ? [] : goneAccounts.map((account) => `${account}/*`);
     const command = suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`;
     printText(
       suggest(
@@ -49,9 +49,9 @@ export function printUndoCommands(lost: readonly Named[], goneAccounts: readonly
   const commands = [...Map.groupBy(left, ({ account }) => account)].flatMap(([account, own]) => {
     const keys = [...new Set(own.map(keyOf))];
     const wanted =
-      keys.length > mostShown
+      keys.length > maxShown
         ? [suggested`relight restore latest ${account}/* --lost --if-exists merge`]
-        : keys.length > mostUndone
+        : keys.length > maxUndone
           ? [suggested`relight restore latest ${keys} --if-exists merge`]
           : keys.map((key) => suggested`relight undo ${key}`);
     return wanted.map((command) => suggest(hintWith`  ${command}\n`));
@@ -65,7 +65,7 @@ function printHistoryCommands(losses: readonly UnreleasedLoss[]): void {
     const { account, tails } = own[0] as UnreleasedLoss;
     const { chosenAt } = tails?.[0] ?? {};
     const command =
-      own.length > mostShown && !chosenAt
+      own.length > maxShown && !chosenAt
         ? suggested`relight restore latest ${account}/* --lost --if-exists merge`
         : historyCommand(own.map(keyOf), { chosenAt });
     return suggest(hintWith`  ${command}\n`);
@@ -81,7 +81,7 @@ const isOnlyTails = ({ tails, backups }: UnreleasedLoss): boolean => tails?.leng
 export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
   const [first] = losses;
   if (first === undefined) return;
-  for (const one of losses.slice(0, mostShown)) {
+  for (const one of losses.slice(0, maxShown)) {
     const events = isOnlyTails(one) ? "partial restores" : "losses";
     const times = one.backups.length > 1 ? ` (${one.backups.length} ${events} in total)` : "";
     const what = one.isGone ? "disappeared" : "lost data";
@@ -89,7 +89,7 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
     const text = tail ? `: ${tailText(tail)}` : ` ${what} after ${timeText(one.backups[0])}`;
     printText(`${isOnlyTails(one) ? "WARN" : "LOSS"}    ${keyOf(one)}${text}${times}\n`);
   }
-  if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
+  if (losses.length > maxShown) printText(`        and ${countText(losses.length - maxShown, "more stream")}\n`);
   const { tails = [], others = [] } = Object.groupBy(losses, (one) => (isOnlyTails(one) ? "tails" : "others"));
   printUndoCommands(others);
   printHistoryCommands(tails);
@@ -103,10 +103,10 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
 
 /** Prints the newest restores. */
 export function printRestores(restores: readonly RestoreRecord[]): void {
-  const earlier = restores.length - mostShown;
+  const earlier = restores.length - maxShown;
   if (earlier > 0)
     printText(`RESTORE ${countText(earlier, "earlier restore")} not shown (use ${Flag.json} for the full list)\n`);
-  for (const one of restores.slice(-mostShown)) {
+  for (const one of restores.slice(-maxShown)) {
     const safety = one.safety ? `. Safety backup: ${one.safety}` : "";
     printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);
   }

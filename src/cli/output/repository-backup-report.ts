@@ -45,7 +45,7 @@ export interface NamedResult {
   readonly name: string;
 }
 
-const mostKept = 10;
+const maxKept = 10;
 
 export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
   eventText: ({ result, name }) => {
@@ -123,11 +123,11 @@ function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup,
   if (packs + left.length === 0) printText("Nothing to repack: no pack contains both live and deleted messages\n");
   if (kept.length > 0) {
     const commands = kept
-      .slice(0, mostKept)
+      .slice(0, maxKept)
       .map((one) => suggest(hintWith`  ${suggested`relight release ${keyOf(one)} --dry-run`}\n`));
     const more =
-      kept.length > mostKept
-        ? `  and ${countText(kept.length - mostKept, "more stream")} (use ${Flag.json} for the full list)\n`
+      kept.length > maxKept
+        ? `  and ${countText(kept.length - maxKept, "more stream")} (use ${Flag.json} for the full list)\n`
         : "";
     printText(
       `Earlier backups of these streams are retained and may contain deleted messages. To preview releasing them:\n${commands.join("")}${more}`,

@@ -29,7 +29,7 @@ import { isCluster } from "./offer-system.ts";
 type SetupContext = CommandContext<Tried>;
 
 /** The drill shows that the way back works, and should not take long. The agent drills the other streams. */
-const mostDrilled = { streams: 20, messages: 1_000_000 };
+const maxDrilled = { streams: 20, messages: 1_000_000 };
 
 interface BackedUp {
   readonly repository: Repository;
@@ -138,7 +138,7 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
     .toSorted((a, b) => sizeOf(a) - sizeOf(b))
     .filter((one, at) => {
       messages += one.messages;
-      return at === 0 || (at < mostDrilled.streams && messages <= mostDrilled.messages);
+      return at === 0 || (at < maxDrilled.streams && messages <= maxDrilled.messages);
     });
   const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent: () => {} };
   const { passed, serverVersion, streams } = await drillRestore(repository, request).catch(async (cause: unknown) => {

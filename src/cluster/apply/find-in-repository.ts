@@ -88,8 +88,8 @@ export async function findInRepository(
   const followed = await followedBeforeLosses(repository, entries);
   const withLosses = entries.filter(({ beforeLosses }) => beforeLosses?.length);
   const since = restoresSince(withLosses.length > 0 ? await readRestores(repository, { after: withLosses }) : []);
-  await inParallel(entries, atOnce, unlessDamaged(read));
-  await inParallel(await notReplaced(repository, [...saved.values()]), atOnce, unlessDamaged(readSaved));
+  await inParallel(entries, concurrency, unlessDamaged(read));
+  await inParallel(await notReplaced(repository, [...saved.values()]), concurrency, unlessDamaged(readSaved));
   return { backups, refused };
 }
 
@@ -101,7 +101,7 @@ async function notReplaced(repository: Repository, saved: readonly StreamEntry[]
 }
 
 /** Records are read one by one, so that a damaged one does not hide the others. So many requests run together. */
-const atOnce = 16;
+const concurrency = 16;
 
 function describeConsumers(
   record: StreamRecord,

@@ -77,7 +77,7 @@ export function nextRecoveryStep(plan: ClusterPlan, allowances: Allowances): Nex
   const together = ready.filter((one) => one !== step && one.kind === step?.kind);
   return {
     step,
-    together: step === null ? [] : together.slice(0, (atOnce[step.kind] ?? 1) - 1),
+    together: step === null ? [] : together.slice(0, (concurrency[step.kind] ?? 1) - 1),
     isOverdue: step !== null && step.state !== "ready",
     wait: waits[0] ?? null,
     waits,
@@ -107,7 +107,11 @@ function overdueRestore({ steps, outlook }: ClusterPlan, allowances: Allowances)
 /**
  * How many steps of a kind run at the same time. Each is for one stream. A lost server may have had a thousand streams.
  */
-const atOnce: Readonly<Partial<Record<PlanStep["kind"], number>>> = { "delete-stub": 16, restore: 8, "scale-up": 4 };
+const concurrency: Readonly<Partial<Record<PlanStep["kind"], number>>> = {
+  "delete-stub": 16,
+  restore: 8,
+  "scale-up": 4,
+};
 
 /** The most blockers that are listed for a step. There may be hundreds, and the plan has them all. */
 const blockersSaid = 6;

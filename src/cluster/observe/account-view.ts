@@ -31,7 +31,7 @@ export interface StreamView {
 }
 
 /** Requests at a time. Answers are small, and a dead server can leave hundreds of R1 streams to wait for together. */
-const atOnce = 512;
+const concurrency = 512;
 
 /** The name of the account and of its streams. The streams themselves are not asked yet. */
 export async function listAccount(
@@ -63,7 +63,7 @@ export async function askStreams(
 ): Promise<AccountView> {
   const known = new Set([...knownOr(listed.names, []), ...also]);
   const streams = new Map<string, StreamView>();
-  await inParallel([...known], atOnce, async (name) => {
+  await inParallel([...known], concurrency, async (name) => {
     signal?.throwIfAborted();
     const view = await askStream(api, name, silent.has(name) ? silentMs : streamMs);
     streams.set(name, view);

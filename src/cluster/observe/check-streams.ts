@@ -11,7 +11,7 @@ import { type Ledger, streamKey } from "../state/ledger.ts";
 import type { AskedAccount } from "./describe-accounts.ts";
 
 /** Each answer has a whole message. */
-const atOnce = 16;
+const concurrency = 16;
 
 /**
  * Compares streams that may have lost messages with the ledger, by the times of their messages. Publishers may have
@@ -24,7 +24,7 @@ export async function checkStreams(
 ): Promise<Probe> {
   const memory = new Map(ledger.streams.map((known) => [streamKey(known.account, known.name), known]));
   const checks = new Map<ObservedStream, Known<StreamCheck>>();
-  await inParallel(allStreams(probe), atOnce, async (seen) => {
+  await inParallel(allStreams(probe), concurrency, async (seen) => {
     const [known, account] = [memory.get(streamKey(seen.account, seen.name)), asked.get(seen.account)];
     const mark = known && markToCheck(ledger, known, seen, probe);
     if (!mark || !account) return;

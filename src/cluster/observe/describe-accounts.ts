@@ -26,7 +26,7 @@ export interface AskedAccount {
 }
 
 /** Streams whose consumers are asked for at a time. */
-const atOnce = 16;
+const concurrency = 16;
 
 /** All known accounts: those of the credentials, those that could not be opened, and those with a stream on any server. */
 export async function describeAccounts(evidence: AccountsEvidence): Promise<readonly ObservedAccount[]> {
@@ -63,7 +63,7 @@ async function describeAccount(
   const told = known.filter(([, { answer }]) => answer.kind !== "not-found");
   const all = [...new Set([...told.map(([name]) => name), ...held.keys()])].sort();
   const streams: ObservedStream[] = new Array(all.length);
-  await inParallel([...all.entries()], atOnce, async ([index, name]) => {
+  await inParallel([...all.entries()], concurrency, async ([index, name]) => {
     const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (held.get(name) ?? []);
     const own: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
     const { answer, info }: StreamView = isFrom(alone, own.info) ? { answer: elsewhere } : own;

@@ -11,7 +11,7 @@ import type { StreamReplica } from "./describe-stream.ts";
 import type { ConsumerDetail, GroupAnswer } from "./server-answers.ts";
 
 /** Consumers asked at a time. Those on a dead server are waited for together. */
-const atOnce = 128;
+const concurrency = 128;
 
 /** What one server, or the account, reports of a consumer. */
 export interface ConsumerTestimony {
@@ -46,7 +46,7 @@ export async function describeConsumers(question: ConsumersQuestion): Promise<Kn
   if (isUnknown(names) && local.length === 0) return names;
   const all = [...new Set([...(isKnown(names) ? names : []), ...local])].sort();
   const byName = new Map<string, ObservedConsumer>();
-  await inParallel(all, atOnce, async (name) => {
+  await inParallel(all, concurrency, async (name) => {
     const observed = await describeOrAsk(question, name, told.get(name) ?? []);
     if (observed) byName.set(name, observed);
   });

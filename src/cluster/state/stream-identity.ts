@@ -19,14 +19,14 @@ export function creationTimes(seen: ObservedStream): readonly string[] {
 }
 
 /** How many creation times are remembered: every replaced replica may bring another one. */
-const mostTimes = 16;
+const maxTimes = 16;
 
 /** The creation times by which a remembered stream is known, newest last. */
 export function knownTimes({
   created,
   createdToo = [],
 }: Pick<LedgerStream, "created" | "createdToo">): readonly string[] {
-  return [...new Set([...createdToo, ...(created === null ? [] : [created])])].slice(-mostTimes);
+  return [...new Set([...createdToo, ...(created === null ? [] : [created])])].slice(-maxTimes);
 }
 
 /**

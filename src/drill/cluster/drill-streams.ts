@@ -84,9 +84,9 @@ export async function publish(
 ): Promise<readonly number[]> {
   const { subjects } = stream;
   const sequences: number[] = [];
-  const atOnce = 250;
-  for (let begin = 0; begin < count; begin += atOnce) {
-    const batch = Array.from({ length: Math.min(atOnce, count - begin) }, async (_, index) => {
+  const concurrency = 250;
+  for (let begin = 0; begin < count; begin += concurrency) {
+    const batch = Array.from({ length: Math.min(concurrency, count - begin) }, async (_, index) => {
       const number = from + begin + index;
       const subject = subjects[number % subjects.length] ?? "";
       // The server drops duplicates by this id if a message is sent again.

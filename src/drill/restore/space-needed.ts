@@ -24,17 +24,17 @@ const filesBytes = 32 * 1024;
 /** A record without a message, and how much larger a message is in a file than in memory. */
 const [emptyRecordBytes, fileOverMemoryBytes] = [30, 18];
 /** The index of a file store has an entry for each subject. No backup says how long the subjects are. */
-const mostSubjectBytes = 128;
+const maxSubjectBytes = 128;
 const blockBytes = 8 * 1024 * 1024;
 
 /**
- * The most disk space that a drill of these streams takes, if `atOnce` of them are restored at a time. The measurements
+ * The most disk space that a drill of these streams takes, if `concurrency` of them are restored at a time. The measurements
  * are in docs/design/drills.md. Pure.
  */
-export function spaceNeeded(streams: readonly PlannedStream[], version: ServerVersion, atOnce = 1): number {
+export function spaceNeeded(streams: readonly PlannedStream[], version: ServerVersion, concurrency = 1): number {
   const spaces = streams.map((stream) => spaceOf(stream, version));
   const temporary = spaces.map((one) => one.temporary).sort((a, b) => b - a);
-  const all = [...spaces.map(({ kept }) => kept), ...temporary.slice(0, atOnce), copiedBytes(streams)];
+  const all = [...spaces.map(({ kept }) => kept), ...temporary.slice(0, concurrency), copiedBytes(streams)];
   return Math.ceil(serverBytes + margin * all.reduce((sum, bytes) => sum + bytes, 0));
 }
 
@@ -53,7 +53,7 @@ function fileStoreBytes(stream: PlannedStream, version: ServerVersion): number {
   // 2.9 has an index for each block, and later versions one for the stream.
   const indexes = versionRules(version).readsDeletes ? 1 : Math.ceil(records / blockBytes);
   const subjects = Math.min(messages, (state.num_subjects ?? 1) * indexes);
-  const index = subjects * Math.min(mostSubjectBytes, records / Math.max(1, messages));
+  const index = subjects * Math.min(maxSubjectBytes, records / Math.max(1, messages));
   return records + filledGaps(stream) * emptyRecordBytes + index + (1 + consumers.length) * filesBytes;
 }
 

@@ -7,7 +7,7 @@ const lowest = 20_000;
 const highest = 32_000;
 const blockSize = 16;
 /** A process that runs for months gives its oldest blocks back. */
-const mostBlocks = 16;
+const maxBlocks = 16;
 
 /** Each listens on the first port of a block, which tells other processes that the block is taken. */
 const blocks: Server[] = [];
@@ -32,7 +32,7 @@ async function takeBlock(): Promise<void> {
   const first = lowest + blockSize * randomInt((highest - lowest) / blockSize);
   const holder = await listen(first);
   if (!holder) return;
-  if (blocks.push(holder.unref()) > mostBlocks) blocks.shift()?.close();
+  if (blocks.push(holder.unref()) > maxBlocks) blocks.shift()?.close();
   for (let port = first + 1; port < first + blockSize; port++) unused.push(port);
 }
 

@@ -37,7 +37,7 @@ export async function streamsToDrill(
 }
 
 /** The restore of a site sends two large streams at once, or several small ones. */
-const atOnce = { large: 2, small: 9, smallBytes: 8 * 1024 * 1024 };
+const concurrency = { large: 2, small: 9, smallBytes: 8 * 1024 * 1024 };
 
 /**
  * Streams in memory stay until the whole site is compared, and each replica needs its own room. Throws FILE_SYSTEM if
@@ -50,10 +50,13 @@ export function planSiteDrill(
   room: DrillRoom,
 ): DrillPlan {
   const replicas = streams.flatMap((one) => Array.from({ length: replicasOf(one.record) }, () => one));
-  const [few, many] = [spaceNeeded(replicas, version, atOnce.large), spaceNeeded(replicas, version, atOnce.small)];
+  const [few, many] = [
+    spaceNeeded(replicas, version, concurrency.large),
+    spaceNeeded(replicas, version, concurrency.small),
+  ];
   const plan = {
     ...buildDrillPlan(streams, version),
-    bytes: Math.min(many, few + (atOnce.small - atOnce.large) * atOnce.smallBytes),
+    bytes: Math.min(many, few + (concurrency.small - concurrency.large) * concurrency.smallBytes),
     memoryBytes: bytesOf(replicas.filter(isInMemory)),
   };
   const advice =

@@ -101,7 +101,7 @@ export function archiveFacts(report: ArchiveReport): ArchiveFacts {
     bytes: report.live.bytes,
     indexMatches: report.indexMatches && report.index !== "idx",
     trailingZeros: report.problems.some((problem) => problem.code === "trailing-zeros"),
-    acknowledged: mostAcknowledged(report.live.ranges, consumers),
+    acknowledged: maxAcknowledged(report.live.ranges, consumers),
     samples: sampleSequences(report.live.ranges),
     consumers,
     inside: report.stream && {
@@ -152,12 +152,12 @@ export function factsOfSequences(
     ...factsOfState({ ...said, messages: live.count, first_seq: live.first }, consumers),
     lastSequence: live.last,
     largestGap: largestGap(live, said.last_seq),
-    acknowledged: mostAcknowledged(live, consumers),
+    acknowledged: maxAcknowledged(live, consumers),
     samples: sampleSequences(live),
   };
 }
 
-function mostAcknowledged(live: SequenceRanges, consumers: readonly ConsumerFacts[]): number {
+function maxAcknowledged(live: SequenceRanges, consumers: readonly ConsumerFacts[]): number {
   const delivered = consumers.reduce((most, { state }) => Math.max(most, state?.delivered.stream_seq ?? 0), 0);
   const pending = consumers.reduce((sum, consumer) => sum + (consumer.state?.pending ?? 0), 0);
   return Math.max(0, live.countUpTo(delivered) - pending);

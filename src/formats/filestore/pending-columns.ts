@@ -18,7 +18,7 @@ export interface Redelivered {
 }
 
 /** A damaged archive can announce any number of rows. */
-const mostReserved = 4 * 1024 * 1024;
+const maxReserved = 4 * 1024 * 1024;
 
 /**
  * Collects the pending messages of a consumer. They are unordered, as the server iterates over a map. An archive can
@@ -33,7 +33,7 @@ export class PendingColumns {
 
   /** `rows`: how many to reserve room for. Unused room takes no memory, but columns that grow leave copies behind. */
   constructor(rows = 0) {
-    const size = Math.min(Math.ceil(rows), mostReserved);
+    const size = Math.min(Math.ceil(rows), maxReserved);
     this.#stream = new Float64Array(size);
     this.#consumer = new Float64Array(size);
     this.#time = new BigInt64Array(size);

@@ -29,9 +29,9 @@ const listedNumber = 1 / 32;
 /**
  * Parses JSON that was edited by hand. Comments and a comma after the last entry are accepted, as their meaning is
  * clear. Duplicate fields are not. Throws JsonFault with the line, but without the text, which may contain passwords.
- * `mostValues` bounds the memory, which the size of the text does not.
+ * `maxValues` bounds the memory, which the size of the text does not.
  */
-export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): ParsedJson {
+export function parseJson(text: string, maxValues = Number.POSITIVE_INFINITY): ParsedJson {
   const lines = new Map<string, number>();
   let [at, count] = [0, 0];
   let [line, counted] = [1, 0];
@@ -63,7 +63,7 @@ export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): 
     if (depth > deepestNesting) fail(`nesting exceeds ${deepestNesting} levels`);
     const first = next();
     count += isListed && first >= "0" && first <= "9" ? listedNumber : 1;
-    if (count > mostValues) fail("too many values");
+    if (count > maxValues) fail("too many values");
     if (first === "{") return object(path, depth);
     if (first === "[") return array(path, depth);
     if (first === '"')
@@ -111,7 +111,7 @@ export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): 
 }
 
 /** Says which limit a text goes beyond, if any. It is for large texts, which `JSON.parse` reads without any limit. */
-export function excessOf(text: string, mostValues: number): string | undefined {
+export function excessOf(text: string, maxValues: number): string | undefined {
   let [depth, values, isQuoted] = [0, 0, false];
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
@@ -122,7 +122,7 @@ export function excessOf(text: string, mostValues: number): string | undefined {
     else if (character === "]" || character === "}") depth--;
     else if (character === ",") values++;
     if (depth > deepestNesting) return `nesting exceeds ${deepestNesting} levels`;
-    if (values > mostValues) return "too many values";
+    if (values > maxValues) return "too many values";
   }
   return undefined;
 }

@@ -41,17 +41,17 @@ export interface EditedJsonOptions {
   /** Code of the errors. */
   readonly code: ErrorCode;
   /** See `parseJson`. */
-  readonly mostValues?: number;
+  readonly maxValues?: number;
 }
 
 /**
  * Reads a JSON file that people edit and save. Clear content is accepted. Otherwise it throws an error of the given
  * code that names the line and what to do.
  */
-export function readEditedJson(bytes: Uint8Array, { name, code, mostValues }: EditedJsonOptions): ParsedJson {
+export function readEditedJson(bytes: Uint8Array, { name, code, maxValues }: EditedJsonOptions): ParsedJson {
   const text = savedText(bytes, { name, code });
   try {
-    return parseJson(text, mostValues);
+    return parseJson(text, maxValues);
   } catch (error) {
     if (!(error instanceof JsonFault)) throw error;
     throw new RelightError(code, `${name} is not valid JSON: line ${error.line}: ${error.message}`, {

@@ -16,7 +16,7 @@ export interface CredentialsRequest {
 
 const origin = Flag.credentialsCommand;
 const longestMs = 60_000;
-const mostBytes = 1024 * 1024;
+const maxBytes = 1024 * 1024;
 
 /**
  * Runs the user's command in a shell, and reads the credentials that it prints. The account reaches it as an argument
@@ -69,7 +69,7 @@ function outputOf(context: Context, command: string, { id, name, purpose }: Cred
   for (const pipe of ["stdout", "stderr"] as const) {
     child[pipe]?.setEncoding("utf8").on("data", (text: string) => {
       printed[pipe] += text;
-      if (printed[pipe].length > mostBytes) giveUp("printed more than 1 MiB");
+      if (printed[pipe].length > maxBytes) giveUp("printed more than 1 MiB");
     });
   }
   child.on("error", (error) =>

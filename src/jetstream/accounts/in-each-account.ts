@@ -10,15 +10,15 @@ export interface FailedAccount<Account = string> {
 }
 
 /**
- * Does the work in up to `atOnce` accounts at a time. One that fails does not stop the others. Both lists have the
+ * Does the work in up to `concurrency` accounts at a time. One that fails does not stop the others. Both lists have the
  * order of `accounts`. Throws CANCELLED, but only after all work that has begun has ended.
  */
 export async function inEachAccount<Account, Result>(
   context: Context,
-  { accounts, atOnce }: { readonly accounts: readonly Account[]; readonly atOnce: number },
+  { accounts, concurrency }: { readonly accounts: readonly Account[]; readonly concurrency: number },
   work: (account: Account) => Promise<Result>,
 ): Promise<{ readonly done: readonly Result[]; readonly failed: readonly FailedAccount<Account>[] }> {
-  const inTurn = inTurns(atOnce);
+  const inTurn = inTurns(concurrency);
   const outcomes = await Promise.allSettled(
     accounts.map((account) =>
       inTurn(async () => {

@@ -12,7 +12,7 @@ export interface AccountsRequest extends SessionNeeds {
   readonly choose?: ChooseAccounts | undefined;
 }
 
-const atOnce = 8;
+const concurrency = 8;
 
 /** A session of each account, for work that needs them all the time. Accounts are called as `AccountAccess` does. */
 export class OpenAccounts implements AsyncDisposable {
@@ -50,7 +50,7 @@ export class OpenAccounts implements AsyncDisposable {
     // An account that is missing from an incomplete list may only be out of sight.
     const wanted = new Set([...listed, ...(isComplete ? [] : this.#kept.accounts)]);
     await this.#kept.keepOnly((account) => wanted.has(account));
-    const { done, failed } = await inEachAccount(context, { accounts: [...wanted], atOnce }, async (account) => {
+    const { done, failed } = await inEachAccount(context, { accounts: [...wanted], concurrency }, async (account) => {
       return { account, session: await this.#kept.open(account, { ...context, purpose, publishes }) };
     });
     this.sessions = done;

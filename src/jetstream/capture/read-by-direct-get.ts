@@ -131,7 +131,7 @@ function receive(message: Msg, range: CaptureRange, reading: Reading): BatchEnd 
 }
 
 /** Maximum number of parallel requests. */
-const mostAtOnce = 64;
+const maxConcurrency = 64;
 
 interface Answer {
   readonly headers: Buffer;
@@ -145,7 +145,7 @@ interface Answer {
  */
 export async function readBySingleDirectGet(range: CaptureRange): Promise<CaptureEnd> {
   const { through, sink, signal } = range;
-  const atOnce = Math.min(mostAtOnce, messagesInBudget(range.averageBytes));
+  const concurrency = Math.min(maxConcurrency, messagesInBudget(range.averageBytes));
   let next = range.from;
   try {
     while (next <= through) {
@@ -154,7 +154,7 @@ export async function readBySingleDirectGet(range: CaptureRange): Promise<Captur
       const first = passToSink(await get(range, { seq: next, next_by_subj: ">" }), range);
       if (first === undefined || first > through) break;
       next = first + 1;
-      const rest = Array.from({ length: Math.min(atOnce, through - first) }, (_, index) =>
+      const rest = Array.from({ length: Math.min(concurrency, through - first) }, (_, index) =>
         get(range, { seq: first + 1 + index }),
       );
       // Wait for all requests before another reading begins.

@@ -16,7 +16,7 @@ export interface StoredMessage {
   readonly time: string;
 }
 
-export const mostInFlight = 256;
+export const maxInFlight = 256;
 /** The share of a large message's size that is still expected after each smaller one. */
 const fading = 0.8;
 
@@ -65,7 +65,7 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
         if (!first || first.seq > through) break;
         next = pass(first);
       }
-      const window = Math.min(mostInFlight, messagesInBudget(expectedBytes));
+      const window = Math.min(maxInFlight, messagesInBudget(expectedBytes));
       const [from, end] = [next, Math.min(next + window - 1, last)];
       const rest: Promise<StoredMessage | undefined>[] = [];
       for (let seq = from; seq <= end; seq++) rest.push(get({ seq }));

@@ -15,9 +15,9 @@ export interface SubjectReading extends Context {
   readonly sink: Pick<CaptureSink, "take">;
 }
 
-const mostAtOnce = 64;
+const maxConcurrency = 64;
 /** The messages wait in memory until they can be sorted. */
-const mostBytes = 64 * 1024 * 1024;
+const maxBytes = 64 * 1024 * 1024;
 
 /**
  * Asks the leader for the last message of each subject, which works however fast the subject is overwritten. Returns
@@ -32,19 +32,19 @@ export async function readBySubject(
   if (2 * info.state.bytes + JSON.stringify(info).length > linkLimit(api, info)) return false;
   const stream = info.config.name;
   const messageBytes = averageMessageBytes(info);
-  const atOnce = Math.min(mostAtOnce, messagesInBudget(messageBytes));
+  const concurrency = Math.min(maxConcurrency, messagesInBudget(messageBytes));
   const found: StoredMessage[] = [];
   let bytes = 0;
   for await (const subjects of subjectPages(api, stream)) {
-    await inParallel(Object.keys(subjects), atOnce, async (subject) => {
+    await inParallel(Object.keys(subjects), concurrency, async (subject) => {
       signal?.throwIfAborted();
-      if (except.has(subject) || bytes > mostBytes) return;
+      if (except.has(subject) || bytes > maxBytes) return;
       const message = await withinBudget(api, messageBytes, () => getMessage(api, stream, { last_by_subj: subject }));
       if (message === undefined || message.seq <= after) return;
       found.push(message);
       bytes += subject.length + (message.hdrs?.length ?? 0) + (message.data?.length ?? 0);
     });
-    if (bytes > mostBytes) return false;
+    if (bytes > maxBytes) return false;
   }
   for (const message of found.sort((a, b) => a.seq - b.seq)) take({ sink }, message);
   return true;

@@ -25,7 +25,7 @@ export interface AccountRules {
   readonly isCovered?: ((stream: { readonly account: string; readonly stream: string }) => boolean) | undefined;
 }
 
-const atOnce = 4;
+const concurrency = 4;
 
 /** Checks the site and each account. It adds the servers' times to `clocks`. Throws only CANCELLED. */
 export async function* checkAccounts(
@@ -42,7 +42,7 @@ export async function* checkAccounts(
     yield { name: "server", account, text: `${account}: ${error.message}`, error };
   }
   const withoutAudit: string[] = [];
-  const checked = readAhead(sessions, atOnce, async ({ account, session }) => {
+  const checked = readAhead(sessions, concurrency, async ({ account, session }) => {
     const checks = await checkAccount(context, session.api, rules, clocks);
     if (rules.auditEvents !== false && (await isAuditDenied(session.api)))
       withoutAudit.push(site?.names.nameOf(account) ?? account);

@@ -8,7 +8,7 @@ import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 
 /** How many requests go to the server in parallel. */
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Checks that the user may publish to every subject that a backup of these streams needs. It sends empty requests,
@@ -16,7 +16,7 @@ const atOnce = 8;
  */
 export async function checkPermissions(api: JetStreamApi, streams: readonly StreamInfo[]): Promise<void> {
   const denied = new Map<string, string[]>();
-  await inParallel(streams, atOnce, async (info) => {
+  await inParallel(streams, concurrency, async (info) => {
     const { name: stream } = info.config;
     for (const needed of await neededSubjects(api, info)) {
       if (await mayPublish(api, needed.replace("*", stream).replace(">", "check"))) continue;

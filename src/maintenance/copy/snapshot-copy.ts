@@ -35,7 +35,7 @@ interface WantedSegment {
 }
 
 /** Pieces that are read and written in parallel. */
-const atOnce = 4;
+const concurrency = 4;
 
 export async function planSnapshotCopy(
   source: Repository,
@@ -95,7 +95,7 @@ export async function copyPieces(
   const { writer, copied, noteAfterBytes, signal, onBytes } = context;
   let done = 0;
   for (const group of groupsOf(segments, noteAfterBytes)) {
-    await inParallel(group, atOnce, async (wanted) => {
+    await inParallel(group, concurrency, async (wanted) => {
       signal?.throwIfAborted();
       await copySegment(context, wanted);
       done += wanted.segment.length;

@@ -33,7 +33,7 @@ interface SplitPacks {
   readonly spare: readonly PackObject[];
 }
 
-const atOnce = 8;
+const concurrency = 8;
 
 /** Collects {@link DeletedStats} from all records of a repository. Methods throw what reading the catalogue throws. */
 export class DeletedCounter {
@@ -57,7 +57,7 @@ export class DeletedCounter {
   ): Promise<DeletedCounter> {
     const counter = new DeletedCounter(repository);
     const followed = await withFollowed(repository, latest);
-    await inParallel([...latest], atOnce, async ([stream, { record, vanishedAt }]) => {
+    await inParallel([...latest], concurrency, async ([stream, { record, vanishedAt }]) => {
       signal?.throwIfAborted();
       if (vanishedAt !== null) return void counter.#kept.push(stream);
       const state = await repository.readRecord(followed.get(stream)?.record ?? record).catch(unlessUnreadable);
@@ -66,7 +66,7 @@ export class DeletedCounter {
       if (last.before.length > 0) counter.#kept.push(stream);
     });
     const read = (object: LogName) => readLog(repository, object).catch(unlessUnreadable);
-    for await (const changes of readAhead((await listLog(repository.store)).objects, atOnce, read)) {
+    for await (const changes of readAhead((await listLog(repository.store)).objects, concurrency, read)) {
       signal?.throwIfAborted();
       for (const change of changes ?? []) {
         counter.#of(keyOf(change)).addChange(change);
@@ -116,7 +116,7 @@ export class DeletedCounter {
   /** How much of each trimmed pack is still stored, by its id. Its oldest object has the most. */
   async #readTrimmedSizes(packs: readonly PackObject[]): Promise<ReadonlyMap<string, number>> {
     const sizes = new Map<string, number>();
-    await inParallel(packs, atOnce, async ({ id, objects }) => {
+    await inParallel(packs, concurrency, async ({ id, objects }) => {
       const oldest = objects?.[0];
       if (!oldest) return;
       const table = isTrimmed(oldest)

@@ -142,7 +142,7 @@ interface Releaser {
   readonly tool: string;
 }
 
-const atOnce = 16;
+const concurrency = 16;
 
 /** The same for several streams, with one snapshot. */
 export async function releaseStreams(
@@ -154,7 +154,7 @@ export async function releaseStreams(
   const plans = await planReleases(repository, wanted);
   const entries = new Map(run.known);
   let isChanged = false;
-  await inParallel(plans, atOnce, async ({ entry, isGone, kept, consumers }) => {
+  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers }) => {
     if (kept.length === 0 && !consumers) return;
     const { account, stream, takenAt } = entry;
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];

@@ -48,7 +48,7 @@ export interface RemoveRequest {
   readonly agree: (removal: Removal) => Promise<void>;
 }
 
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Deletes all backups of a site. Throws SITE_NOT_FOUND, WRONG_KEY for a write-only key, USAGE for the last site with
@@ -73,7 +73,7 @@ export async function removeSite(
   if (dryRun) return removal;
   await agree(removal);
   const deleteAll = (some: readonly StoredObject[]): Promise<void> =>
-    inParallel(some, atOnce, async (object) => {
+    inParallel(some, concurrency, async (object) => {
       signal?.throwIfAborted();
       await tryDelete(own.deleting, object.name);
     });

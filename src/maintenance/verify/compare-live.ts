@@ -35,7 +35,7 @@ export interface CompareLiveOptions extends Omit<LiveStreamOptions, "onMessages"
 }
 
 /** Streams to compare in parallel. */
-const atOnce = 4;
+const concurrency = 4;
 
 /**
  * Compares the streams of the accounts with their last backups. A report makes the next backup repair the streams that
@@ -73,7 +73,7 @@ export async function compareLive(
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
     }
     const meant = streams.filter(({ config }) => isMeant(config.name));
-    await inParallel(meant, atOnce, async (listed) => {
+    await inParallel(meant, concurrency, async (listed) => {
       options.signal?.throwIfAborted();
       const stream = keyOf({ account, stream: listed.config.name });
       const entry = entries.get(stream);
@@ -99,7 +99,7 @@ export async function compareLive(
   };
   if ("survey" in source) {
     const site = await SiteAccounts.find(repository, source, options.signal);
-    const unseen = await site.visit(entries, { exclude, shard }, compareAccount, { atOnce: 1 });
+    const unseen = await site.visit(entries, { exclude, shard }, compareAccount, { concurrency: 1 });
     for (const { error, ...one } of [
       ...unseen.failedAccounts.map((one) => ({ ...one, stream: "*" })),
       ...unseen.failed,

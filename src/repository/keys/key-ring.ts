@@ -183,7 +183,7 @@ export class KeyRing {
 }
 
 /** Snapshots that are read in parallel. */
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Call this before removing a key. After an interrupted rotation, another key file may hold keys that ours lacks.
@@ -191,7 +191,7 @@ const atOnce = 8;
  */
 export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | "readSnapshot">): Promise<void> {
   const names = await catalogue.snapshots();
-  const opens = readAhead(names, atOnce, async (name) => {
+  const opens = readAhead(names, concurrency, async (name) => {
     try {
       await catalogue.readSnapshot(name);
     } catch (error) {

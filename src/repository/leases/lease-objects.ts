@@ -13,7 +13,7 @@ export const lastsMs = 20_000;
 /** A listing begins this many numbers before the highest one that is known. Older leases are gone by then. */
 const listedBack = 10;
 /** A renewal deletes at most this many objects, so that leftovers cannot delay it. */
-const deletedAtOnce = 8;
+const deleteConcurrency = 8;
 
 /** Names sort by number. */
 const digitsOf = (number: number): string => String(number).padStart(12, "0");
@@ -79,7 +79,7 @@ export class LeaseObjects {
     this.#claims = this.#claims.filter((claim) => !isPast(claim));
     for (const name of old) if (!this.#old.has(name)) this.#doomed.add(name);
     this.#old = new Set(old);
-    const names = [...this.#doomed].slice(0, deletedAtOnce);
+    const names = [...this.#doomed].slice(0, deleteConcurrency);
     for (const name of names) this.#doomed.delete(name);
     await Promise.allSettled(names.map((name) => this.#store.delete(name)));
   }

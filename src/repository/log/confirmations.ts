@@ -49,7 +49,7 @@ const prefix = "confirmations/";
 const keptMs = 25_000;
 /** Older objects are left by a writer that has ended. The next writer deletes them. */
 const readMs = 3_600_000;
-const deletedAtOnce = 4;
+const deleteConcurrency = 4;
 
 /** Tells other processes that quiet streams are still followed, and where the log ends. The log shows neither. */
 export class ConfirmationWriter {
@@ -74,7 +74,7 @@ export class ConfirmationWriter {
     this.#written.push(name);
     const note = { streams: streams.map(({ key, through, at }) => ({ key, through, at })), last, follower };
     await putBrief(store, name, await repository.sealNote(name, note));
-    const spent = this.#written.slice(0, deletedAtOnce).filter((one) => isOlder(one, keptMs));
+    const spent = this.#written.slice(0, deleteConcurrency).filter((one) => isOlder(one, keptMs));
     this.#written.splice(0, spent.length);
     await Promise.allSettled(spent.map((one) => store.delete(one)));
   }

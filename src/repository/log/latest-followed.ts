@@ -31,7 +31,7 @@ export interface LatestState {
   readonly end?: ChainEnd | undefined;
 }
 
-const atOnce = 16;
+const concurrency = 16;
 
 /** What a chain adds to the backup `base`. */
 export interface Continued extends Continuation {
@@ -135,7 +135,7 @@ async function statesIn(
 ): Promise<ReadonlyMap<string, LatestState>> {
   const damage = damageWarnings(log);
   const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));
-  await inParallel([...log.chains.keys()], atOnce, async (key) => {
+  await inParallel([...log.chains.keys()], concurrency, async (key) => {
     const base = entries.get(key);
     if (base === undefined) return;
     const found = await continuationsOf(repository, log, base);
@@ -190,7 +190,7 @@ export async function followedBeforeLosses(
   const begins = lost.length > 0 ? await repository.log.begins() : undefined;
   if (begins === undefined) return new Map();
   const pinned = new Map<string, StreamEntry>();
-  await inParallel(lost, atOnce, async ({ record: { followed: _followed, ...place }, ...entry }) => {
+  await inParallel(lost, concurrency, async ({ record: { followed: _followed, ...place }, ...entry }) => {
     const record = await repository.readRecord(place).catch(unlessUnreadable);
     const [before] = record ? backupsBeforeLosses(entry, record) : [];
     if (!before || Date.parse(before.takenAt) + lossWithinMs < begins) return;

@@ -35,7 +35,7 @@ export interface LogPart {
   readonly isHeld: HolderCheck;
 }
 
-const atOnce = 16;
+const concurrency = 16;
 /** Chains are looked up again after this time, which is well before a merged object's parts are deleted. */
 const recentMs = 20_000;
 
@@ -93,7 +93,7 @@ export class LogReader {
       const damaged: string[] = isClosed ? [logPrefix] : [];
       const expired: ExpiredChanges[] = [];
       const began = systemClock.monotonic();
-      await inParallel(objects.filter(isWanted), atOnce, async (object) => {
+      await inParallel(objects.filter(isWanted), concurrency, async (object) => {
         try {
           const index = await this.indexOf(object);
           expired.push(...index.expired);

@@ -13,9 +13,9 @@ import { type LogIndex, loadChanges, putLog, sealLog } from "./log-object.ts";
 /** A reader may have just chosen the objects that a merged one replaces. */
 const graceMs = 60_000;
 /** Limits of one merged object, which is built in memory. The bytes are those of the messages that it keeps. */
-const mostBytes = 16 * 1024 * 1024;
-const mostChanges = 20_000;
-const atOnce = 8;
+const maxBytes = 16 * 1024 * 1024;
+const maxChanges = 20_000;
+const concurrency = 8;
 
 /** A write-only key leaves the objects whose messages it would have to move. It need not read them again each time. */
 const triedUntil = new WeakMap<Repository, number>();
@@ -57,7 +57,7 @@ export async function mergeLog(
     const read = await Array.fromAsync(
       readAhead(
         own.sort((a, b) => a.first - b.first),
-        atOnce,
+        concurrency,
         async (object) => {
           return { object, ...(await repository.log.indexOf(object).catch(unlessUnreadable)) };
         },
@@ -95,7 +95,7 @@ function groupsOf(objects: readonly ReadObject[], held: ReadonlySet<string>): re
   let size = { bytes: 0, changes: 0 };
   for (const one of objects) {
     const isNext = groups.at(-1)?.at(-1)?.object.last === one.object.first - 1;
-    if (!isNext || size.bytes >= mostBytes || size.changes >= mostChanges) {
+    if (!isNext || size.bytes >= maxBytes || size.changes >= maxChanges) {
       groups.push([]);
       size = { bytes: 0, changes: 0 };
     }

@@ -174,7 +174,7 @@ export function keyKind(file: Uint8Array): "password" | "age key" | "nothing: no
 }
 
 /** A higher scrypt cost would take unreasonably long. */
-const mostRounds = 22;
+const maxRounds = 22;
 
 /**
  * The key that wraps the file key of an age file with a password. Node's scrypt is several times faster than the age
@@ -203,7 +203,7 @@ function passwordRecipient(password: string): Recipient {
 /** Opens an age file with a password, and starts to derive its key at once. `header` is the beginning of the file. */
 function passwordIdentity(password: string, header: string): Identity {
   const [line, salt = "", factor = ""] = /(?<=\n-> )scrypt (\S+) ([1-9]\d?)(?=\n)/.exec(header) ?? [];
-  const isUsable = line !== undefined && Number(factor) <= mostRounds;
+  const isUsable = line !== undefined && Number(factor) <= maxRounds;
   const deriving = isUsable && wrappingKey(password, Buffer.from(salt, "base64"), Number(factor));
   // The error is thrown later, when the key is awaited.
   if (deriving) deriving.catch(() => {});

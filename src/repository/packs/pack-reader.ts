@@ -25,7 +25,7 @@ const runBytes = 8 * 1024 * 1024;
 /** Runs up to this number are requested at once, if together they are no larger than one run may be. */
 const waveRuns = 16;
 /** How many whole packs may be on their way. */
-const packsAtOnce = 4;
+const packConcurrency = 4;
 /** Smaller reads, such as the streams of a restore of thousands, share one request for their whole pack. */
 const smallBytes = 256 * 1024;
 /** Requests and decoded pieces that are under way, so that neither the store nor the second core waits. */
@@ -126,7 +126,8 @@ export class PackReader {
 
   async #piece(pack: string, offset: number, length: number): Promise<Uint8Array> {
     const isRare = ++this.#know(pack).pieces < manyPieces;
-    const isBusy = (): boolean => [...this.#contents.values()].filter(({ bytes }) => bytes === 0).length >= packsAtOnce;
+    const isBusy = (): boolean =>
+      [...this.#contents.values()].filter(({ bytes }) => bytes === 0).length >= packConcurrency;
     if (isRare || (!this.#contents.has(pack) && isBusy())) return await this.#part(pack, offset, length);
     return (await this.#content(pack)).subarray(offset, offset + length);
   }

@@ -41,7 +41,7 @@ export const objectOf = (pack: string): string => (pack.includes("/") ? pack : p
 /** A pack is written when it reaches this size. */
 const packBytes = 16 * 1024 * 1024;
 /** How many packs may be uploaded in parallel. */
-const atOnce = 2;
+const concurrency = 2;
 
 /** Collects pieces in packs and writes those, so that many small streams do not become many objects. */
 export class PackWriter {
@@ -64,7 +64,7 @@ export class PackWriter {
   async add(content: Uint8Array): Promise<PiecePlace> {
     const { isLean } = this;
     const compressed = isLean ? compressNow(content) : await compress(content);
-    while (this.#underWay.size >= (isLean ? 1 : atOnce)) await Promise.race(this.#underWay);
+    while (this.#underWay.size >= (isLean ? 1 : concurrency)) await Promise.race(this.#underWay);
     for (;;) {
       this.#open ??= this.#key().then((key) => ObjectWriter.begin(packPrefix + randomBytes(16).toString("hex"), key));
       const open = this.#open;

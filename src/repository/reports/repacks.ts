@@ -12,7 +12,7 @@ export interface RepackReport {
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
 const repackKind = "repack";
-const mostRead = 16;
+const maxRead = 16;
 
 /** Throws the store's errors. */
 export async function reportRepack(repository: Reports, report: RepackReport): Promise<void> {
@@ -21,4 +21,4 @@ export async function reportRepack(repository: Reports, report: RepackReport): P
 
 /** The last ones, of all reports or of those that are `listed`. Throws the store's errors. */
 export const readRepacks = (repository: Reports, listed?: readonly ReportName[]): Promise<readonly RepackReport[]> =>
-  readAll<RepackReport>(repository, repackKind, { most: mostRead, listed });
+  readAll<RepackReport>(repository, repackKind, { most: maxRead, listed });

@@ -115,7 +115,7 @@ type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt">
   Partial<Pick<StreamEntry, "record" | "beforeLosses">>;
 
 export const restoreKind = "restore";
-const atOnce = 16;
+const concurrency = 16;
 
 export const restoredState = ({ created, state }: StreamInfo): RestoredState => ({
   created,
@@ -139,7 +139,7 @@ export async function recordRestore(
   const followed = await withFollowed(repository, entries);
   const now = (await repository.store.now()).toISOString();
   const streams: RestoreRecord[] = [];
-  await inParallel([restored].flat(), atOnce, async (one) => {
+  await inParallel([restored].flat(), concurrency, async (one) => {
     const entry = followed.get(keyOf(one));
     // A store's clock may tell whole seconds only.
     const at = entry ? newestTime([now, new Date(Date.parse(lookedAt(entry)) + 1).toISOString()]) : now;
@@ -172,12 +172,12 @@ export async function readRestores(
   const [oldest] = after ? [oldestLook(after) ?? [], losses].flat().sort() : [];
   const all = (reports ?? (await listReports(repository))).filter(({ kind }) => kind === restoreKind);
   // A run over other streams leaves a vanished stream as it is, also if that was restored.
-  const kept = all.length - (after?.some(({ vanishedAt }) => vanishedAt !== null) ? atOnce : 0);
+  const kept = all.length - (after?.some(({ vanishedAt }) => vanishedAt !== null) ? concurrency : 0);
   const wanted = all.filter(({ time }, index) => index >= kept || !(oldest && isInFuture(oldest, time)));
   const read = alreadyRead.get(repository) ?? new Map<string, readonly RestoreRecord[]>();
   alreadyRead.set(repository, read);
   const unread = wanted.filter(({ name }) => !read.has(name));
-  await inParallel(unread, atOnce, async (report) => {
+  await inParallel(unread, concurrency, async (report) => {
     try {
       read.set(report.name, ((await readReport(repository, report)) as { streams: readonly RestoreRecord[] }).streams);
     } catch (error) {

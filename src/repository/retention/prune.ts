@@ -50,7 +50,7 @@ export interface PruneResult {
 }
 
 /** How many requests go to the store in parallel. */
-const atOnce = 8;
+const concurrency = 8;
 
 const defaultGraceMs = 24 * 3_600_000;
 
@@ -93,7 +93,7 @@ export async function pruneRepository(
   let done = 0;
   const deleted: PackObject[] = [];
   const locked: PackObject[] = [];
-  await inParallel(due, atOnce, async (pack) => {
+  await inParallel(due, concurrency, async (pack) => {
     const areGone = await Array.fromAsync(namesOf(pack), (name) => tryDelete(repository.deleting, name));
     (areGone.includes(false) ? locked : deleted).push(pack);
     onProgress?.("packs", ++done, due.length);
@@ -232,7 +232,7 @@ async function readNeeds(
   const [wanted, others, siteRecords] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const names = await repository.snapshots();
   let done = 0;
-  await inParallel(names, atOnce, async (name) => {
+  await inParallel(names, concurrency, async (name) => {
     onProgress?.("snapshots", done++, names.length);
     // It may have been forgotten since it was listed.
     const snapshot = await repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));

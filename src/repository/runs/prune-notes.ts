@@ -20,7 +20,7 @@ export interface PruneNote {
 
 const prefix = "snapshots/prune-";
 /** Notes that are read in parallel. */
-const atOnce = 8;
+const concurrency = 8;
 
 /** The prefix for notes of unfinished runs. */
 export const pendingPrefix = "snapshots/pending-";
@@ -78,7 +78,7 @@ export async function readNotes<Content, Note>(
   onUnreadable?: (note: StoredObject) => void,
 ): Promise<readonly Note[]> {
   const notes: Note[] = [];
-  await inParallel(withoutWithdrawn(await listOwn(catalogue.store, under)), atOnce, async (object) => {
+  await inParallel(withoutWithdrawn(await listOwn(catalogue.store, under)), concurrency, async (object) => {
     try {
       notes.push(noteOf(object, (await catalogue.readNote(object.name)) as Content));
     } catch (error) {

@@ -24,8 +24,8 @@ export interface PackSearch {
 }
 
 /** For more packs than this, one listing is better than a request for each. */
-const mostSingly = 64;
-const atOnce = 8;
+const maxSingly = 64;
+const concurrency = 8;
 
 /**
  * Finds the usable ones among the given packs. No prune deletes a pack while a snapshot names it, so the latest backups
@@ -76,7 +76,7 @@ async function lookUp(
   // Where one pack is missing or archived, others are likely to be.
   if (found.size + open.size < packs.length || [...found.values()].some(isArchived)) return undefined;
   for (const id of latest ?? (await latestPacks(catalogue, shard))) if (open.delete(id)) found.set(id, undefined);
-  if (open.size > mostSingly) return undefined;
-  await inParallel([...open], atOnce, (id) => ask([id]));
+  if (open.size > maxSingly) return undefined;
+  await inParallel([...open], concurrency, (id) => ask([id]));
   return found;
 }

@@ -6,7 +6,7 @@ import { listOwn } from "../store/object-names.ts";
 import { hasBackups, notePrefix } from "./site-list.ts";
 
 /** This many sites without backups are remembered. */
-const mostIdle = 16;
+const maxIdle = 16;
 
 /**
  * Every restore onto new servers makes a site, and every command reads the note of each. So a nightly restore for tests
@@ -14,10 +14,10 @@ const mostIdle = 16;
  */
 export async function dropIdleSites(repository: Repository, sites: readonly KnownSite[]): Promise<void> {
   const unnamed = sites.filter(({ number, isNamed, ended }) => number > 1 && (!isNamed || ended === "removed"));
-  if (unnamed.length <= mostIdle) return;
+  if (unnamed.length <= maxIdle) return;
   const drop = async (): Promise<void> => {
     const has = await Array.fromAsync(unnamed, (site) => hasBackups(repository, site));
-    for (const site of unnamed.filter((_, at) => !has[at]).slice(0, -mostIdle)) {
+    for (const site of unnamed.filter((_, at) => !has[at]).slice(0, -maxIdle)) {
       const { store } = repository.ofSite(site);
       for (const prefix of [reportPrefix, notePrefix(site)]) {
         for (const { name } of await listOwn(store, prefix)) await store.delete(name);

@@ -12,7 +12,7 @@ import { listOwn, listOwnEnds } from "../store/object-names.ts";
 import { siteListPrefix } from "../store/site-folder.ts";
 import { objectExists, unlessWithheld } from "../store/store.ts";
 
-const atOnce = 8;
+const concurrency = 8;
 
 /** What the names of a site's notes begin with. */
 export const notePrefix = ({ number }: Pick<KnownSite, "number">): string =>
@@ -46,7 +46,7 @@ export async function readSites(repository: Repository): Promise<readonly KnownS
   return await Array.fromAsync(
     readAhead(
       [...versions].sort(([a], [b]) => a - b),
-      atOnce,
+      concurrency,
       read,
     ),
   );

@@ -85,7 +85,7 @@ async function readableRecord(repository: Sites): Promise<SiteRecord | undefined
 }
 
 /** A record with more objects than this is written as the first of them and one more. */
-const mostLayers = 16;
+const maxLayers = 16;
 
 /** Stores what differs from the newest readable record, and returns the record that now holds. Throws the store's errors. */
 export async function writeSiteRecord(repository: Sites, survey: SiteSurvey, now: Date): Promise<SiteRecord> {
@@ -96,7 +96,7 @@ export async function writeSiteRecord(repository: Sites, survey: SiteSurvey, now
   const parts = partsIn(continueSite(survey, newest === undefined ? undefined : recordOf(newest, before), now));
   const isSame = Object.keys(changes(before, parts)).length === 0;
   if (isSame && newest !== undefined && newest === ids.at(-1)) return recordOf(newest, before);
-  const bases = layers.length < mostLayers ? layers : layers.slice(0, 1);
+  const bases = layers.length < maxLayers ? layers : layers.slice(0, 1);
   // Names give the order, so a record's name follows the last one even if the clock has gone back.
   const id = snapshotId(new Date(Math.max(now.getTime(), Number(timeOf(ids.at(-1) ?? "") ?? 0) + 1)));
   const stored: StoredSite = {
@@ -134,7 +134,7 @@ async function readLayers(repository: Sites, id: string): Promise<readonly Layer
 
 /** Damage must not stop backups. What only a damaged record had is stored again. */
 async function newestReadable(repository: Sites, ids: readonly string[]): Promise<readonly Layer[]> {
-  for (const id of ids.slice(-2 * mostLayers).reverse()) {
+  for (const id of ids.slice(-2 * maxLayers).reverse()) {
     try {
       return await readLayers(repository, id);
     } catch (error) {

@@ -73,14 +73,18 @@ async function storePage({ pages }: RecordWriters, segments: readonly Segment[])
 type ReadPiece = (place: PiecePlace) => Promise<Uint8Array>;
 
 /** Pages that are read in parallel. */
-const atOnce = 12;
+const concurrency = 12;
 
 /** Reads the pages of a record. Throws what `read` throws, if no copy of a page can be read. */
 export async function withSegments(stored: StoredRecord, read: ReadPiece): Promise<StreamRecord> {
   const { listed, ...record } = stored;
   const keyOf = ({ page: [first] }: PageSlice): string => `${first?.pack} ${first?.offset}`;
   const wanted = new Map(listed.filter(isSlice).map((slice) => [keyOf(slice), slice.page]));
-  const reading = readAhead([...wanted], atOnce, async ([key, copies]) => [key, await readPage(copies, read)] as const);
+  const reading = readAhead(
+    [...wanted],
+    concurrency,
+    async ([key, copies]) => [key, await readPage(copies, read)] as const,
+  );
   const pages = new Map(await Array.fromAsync(reading));
   const segments = listed.flatMap((one) =>
     isSlice(one) ? (pages.get(keyOf(one)) as IndexPage).segments.slice(one.from, one.from + one.count) : one,

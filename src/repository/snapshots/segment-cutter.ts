@@ -14,7 +14,7 @@ export interface CutSegment extends Omit<Segment, "pack" | "offset" | "length"> 
 }
 
 const leastBytes = 1024 * 1024;
-const mostBytes = 8 * 1024 * 1024;
+const maxBytes = 8 * 1024 * 1024;
 /** An entry's header counts with a fixed size, because its real one is known only once the entry is built. */
 const headBytes = 40;
 
@@ -63,7 +63,7 @@ export class SegmentCutter {
         const size = entryRowBytes(columns, to);
         bytes += size + headBytes;
         this.taken.append(sequence[to] as number);
-        cut = bytes >= this.#leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= mostBytes);
+        cut = bytes >= this.#leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= maxBytes);
         to++;
       }
       this.#bytes = bytes;

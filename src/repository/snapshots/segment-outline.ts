@@ -49,9 +49,9 @@ export interface Rollup {
 }
 
 /** A segment has between half as many slices and this many, so one slice is far less than a loss. */
-const mostSlices = 32;
+const maxSlices = 32;
 /** In a stream of more segments, each segment is a small enough part. */
-const mostSlicedSegments = 128;
+const maxSlicedSegments = 128;
 const rollupHeader = Buffer.from("\nNats-Rollup:");
 const keyHeader = Buffer.from("\nKV-Operation:");
 const deletedObject = Buffer.from('"deleted":true');
@@ -72,7 +72,7 @@ export class OutlineBuilder {
     let slice = this.#slices.at(-1);
     for (let row = from; row < to; row++) {
       if (this.#messages++ % this.#sliceMessages === 0 || slice === undefined) {
-        if (this.#slices.length === mostSlices) this.#joinSlices();
+        if (this.#slices.length === maxSlices) this.#joinSlices();
         const seconds = Number((timestamp[row] as bigint) / 1_000_000_000n);
         slice = { first: sequence[row] as number, seconds, bytes: 0 };
         this.#slices.push(slice);
@@ -177,7 +177,7 @@ export function withNeededOutlines<Segment extends SegmentOutline>(
   config: StreamConfig,
 ): readonly Segment[] {
   const hasLimits = Number.isFinite(Math.min(limitOf(config.max_age), limitOf(config.max_bytes)));
-  if (hasLimits && segments.length <= mostSlicedSegments) return segments;
+  if (hasLimits && segments.length <= maxSlicedSegments) return segments;
   if (hasLimits || config.allow_rollup_hdrs)
     return segments.map(({ slices: _slices, ...segment }) => segment as Segment);
   return segments.map(

@@ -21,7 +21,7 @@ export interface RunSearch {
   readonly read?: ((name: SnapshotName) => Promise<Snapshot | undefined>) | undefined;
 }
 
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Lists the newest snapshots, as far back as `isEnough` needs. `newest`: a short listing that was just made. Throws the
@@ -49,7 +49,7 @@ export async function lastShardRuns(
   const readAll = (names: readonly SnapshotName[], mustRead = false): Promise<void> =>
     inParallel(
       names.filter(({ id }) => !found.has(id)),
-      atOnce,
+      concurrency,
       async (name) => {
         const snapshot = await (mustRead ? catalogue.readSnapshot(name) : read(name)).catch((error: unknown) => {
           if (mustRead || !isRelightError(error) || !isWithheld(error)) throw error;

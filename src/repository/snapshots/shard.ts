@@ -11,12 +11,12 @@ interface Named {
   readonly stream: string;
 }
 
-export const mostShards = 999;
+export const maxShards = 999;
 
 /** Parses "2/4". Returns undefined for anything else, also for "4/4". */
 export function parseShard(text: string): Shard | undefined {
   const [, index, count] = (/^\s*(\d{1,3})\/(\d{1,3})\s*$/.exec(text) ?? []).map(Number);
-  return index !== undefined && count !== undefined && index < count && count <= mostShards
+  return index !== undefined && count !== undefined && index < count && count <= maxShards
     ? { index, count }
     : undefined;
 }

@@ -8,7 +8,7 @@ export async function tryDelete(store: Deleting, name: string): Promise<boolean>
   return (await store.delete(name).then(() => true, ignoring("DELETION_REFUSED"))) ?? false;
 }
 
-const atOnce = 8;
+const concurrency = 8;
 
 /**
  * Deletes objects that only take space, oldest first, and returns the names that are gone. Locks end by age, so it stops
@@ -21,9 +21,9 @@ export async function deleteSpare(
 ): Promise<ReadonlySet<string>> {
   const names = objects.toSorted((a, b) => +a.modified - +b.modified).map(({ name }) => name);
   const gone = new Set<string>();
-  for (let from = 0; from < names.length; from += atOnce) {
+  for (let from = 0; from < names.length; from += concurrency) {
     signal?.throwIfAborted();
-    const batch = names.slice(from, from + atOnce);
+    const batch = names.slice(from, from + concurrency);
     const areGone = await Promise.all(batch.map((name) => tryDelete(store, name)));
     if (!areGone.includes(true)) break;
     for (const name of batch.filter((_, at) => areGone[at])) gone.add(name);

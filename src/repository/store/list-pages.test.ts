@@ -22,7 +22,7 @@ function listing(objects: readonly StoredObject[], pageNames: number): { paged: 
 
 describe("a store that lists in pages", () => {
   const day = 86_400_000;
-  const histories: Readonly<Record<string, readonly [dated: readonly string[], mostRequests: number]>> = {
+  const histories: Readonly<Record<string, readonly [dated: readonly string[], maxRequests: number]>> = {
     none: [[], 2],
     few: [series(5, day, 0), 2],
     regular: [series(10_000, 300_000, 0), 3],
@@ -30,7 +30,7 @@ describe("a store that lists in pages", () => {
     "a burst long ago": [series(10_000, 100, 30 * day), 30],
     "some from the future": [[...series(5_000, 300_000, 0), ...series(120, 1000, -400 * day)], 6],
   };
-  for (const [title, [dated, mostRequests]] of Object.entries(histories)) {
+  for (const [title, [dated, maxRequests]] of Object.entries(histories)) {
     it(`RP-93: finds both ends and all notes with few requests: ${title}`, async () => {
       const notes = Array.from({ length: 110 }, (_, index) => `s/hold-${1000 + index}`);
       const objects = ["a/1", "s/.DS_Store", ...dated, ...notes, "t/1"].sort().map(objectOf);
@@ -43,7 +43,7 @@ describe("a store that lists in pages", () => {
         assert.deepEqual(found, ["s/.DS_Store", ...new Set(own.toSorted()), ...notes]);
       };
       await assertEnds();
-      assert.ok(asked.splice(0).length <= mostRequests);
+      assert.ok(asked.splice(0).length <= maxRequests);
       await assertEnds();
       assert.ok(asked.length <= 2, `${asked.length} requests for the second listing`);
       objects.splice(Math.max(2, dated.length - 50), Math.min(dated.length, 50));

@@ -43,7 +43,7 @@ export function deletionSince(
 }
 
 /** An undo reads each of them whole. */
-const mostBetween = 8;
+const maxBetween = 8;
 
 /**
  * Some backups of a bucket from the time of a slow deletion, oldest first. Only they have the keys that came meanwhile.
@@ -57,7 +57,7 @@ export async function backupsBetween(
   const later = (await snapshotsWithStream(repository, start)).filter(({ time }) => time.toISOString() > start.takenAt);
   // A snapshot is dated after the backups in it.
   const count = later.findIndex(({ time }) => time.toISOString() >= until) + 1 || later.length;
-  const step = Math.ceil(count / mostBetween);
+  const step = Math.ceil(count / maxBetween);
   const found = new Map<string, StreamState>();
   for (const name of later.slice(0, count).filter((_, at) => (count - 1 - at) % step === 0)) {
     const entry = (await readUndamaged(repository, name))?.streams.find((one) => keyOf(one) === keyOf(start));

@@ -14,9 +14,9 @@ import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 /** The log is searched this far back for a loss that the snapshots do not show. */
 const searchedMs = 3_600_000;
 /** A program may delete messages all the time, and each state is one more source of a merge. */
-const mostStates = 50;
+const maxStates = 50;
 /** Under a low limit, each state has other messages. Each state of a bucket is read whole. */
-const mostCovering = { ofStream: 200, ofBucket: 8 };
+const maxCovering = { ofStream: 200, ofBucket: 8 };
 
 /** The time between a backup and a later look at its stream. */
 export interface Span {
@@ -53,7 +53,7 @@ export class LossesInLog {
    */
   async statesWithRemoved(span: Span): Promise<{ readonly entries: readonly StreamEntry[]; readonly isCut: boolean }> {
     const all = await this.#find(span, true, (_changes, states) => coveringStates(span.record.through, states));
-    const most = isBucketName(span.entry.stream) ? mostCovering.ofBucket : mostCovering.ofStream;
+    const most = isBucketName(span.entry.stream) ? maxCovering.ofBucket : maxCovering.ofStream;
     return { entries: all.slice(0, most), isCut: all.length > most };
   }
 
@@ -110,7 +110,7 @@ function beforeLosses(span: Span, changes: readonly Change[], states: readonly S
   const recordAt = (state: SeenChange): StreamRecord =>
     followedRecord({ record, takenAt: entry.takenAt }, changes.slice(0, changes.indexOf(state) + 1), held);
   const found: SeenChange[] = [];
-  for (let index = states.length - 1; index >= 0 && found.length < mostStates; index--) {
+  for (let index = states.length - 1; index >= 0 && found.length < maxStates; index--) {
     const [state, next] = [states[index] as SeenChange, states[index + 1]];
     if (state.seen.state.messages === 0 || next?.seen.gone.count === 0) continue;
     const known = recordAt(state);

@@ -40,13 +40,13 @@ import { RelatedMerges } from "./related-merges.ts";
 import { shareAmongMerges } from "./share-among-merges.ts";
 
 /** Streams that are planned at once, and streams that are merged at once. */
-const atOnce = { planned: 8, merged: 4 };
+const concurrency = { planned: 8, merged: 4 };
 /** A larger stream has the link and both cores to itself, so that its publishers wait no longer than they must. */
 const largeBytes = 8 * 1024 * 1024;
 
 /** The merges of a job. Each brings back what its stream has lost, and keeps what it has. */
 export class StreamMerges implements Work {
-  readonly capacity = atOnce.merged;
+  readonly capacity = concurrency.merged;
   readonly #job: RestoreJob;
   readonly #target: RestoreTarget;
   readonly #shared: SwapJob & { readonly placeholders: Map<string, string> };
@@ -113,7 +113,7 @@ export class StreamMerges implements Work {
       journal: shared.journal,
       appends,
     });
-    const planned = await related.planAll(new Map(streams), atOnce.planned, (stream, error) => {
+    const planned = await related.planAll(new Map(streams), concurrency.planned, (stream, error) => {
       if (context.signal?.aborted) throw known(error, context.signal);
       job.fail(stream, error);
     });
@@ -197,7 +197,7 @@ export class StreamMerges implements Work {
     const ready = new Set(work);
     // Without a live stream nothing is deleted, and the backup is verified while it is sent.
     const swapped = work.filter(({ work, live }) => work === "swap" && live);
-    await inParallel(swapped, atOnce.merged, async (one) => {
+    await inParallel(swapped, concurrency.merged, async (one) => {
       const { stream } = one.prepared.plan;
       const totalBytes = one.merge.older.description.storedBytes;
       const onRead = (bytes: number): void => context.onEvent?.({ kind: "checking", stream, bytes, totalBytes });

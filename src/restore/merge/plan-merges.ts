@@ -17,7 +17,7 @@ import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.t
 import { BucketWrites, writtenBucket } from "./write-buckets.ts";
 
 /** Buckets that are read at once. */
-const atOnce = 4;
+const concurrency = 4;
 
 /**
  * Plans the merge of backups with what is live. A live bucket gets its old values as new revisions, and the other streams
@@ -49,7 +49,11 @@ export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[
     return [];
   };
   const repository = await safetyRepository(job, ground);
-  const writes = new BucketWrites(job, (await Array.fromAsync(readAhead(buckets, atOnce, plan))).flat(), repository);
+  const writes = new BucketWrites(
+    job,
+    (await Array.fromAsync(readAhead(buckets, concurrency, plan))).flat(),
+    repository,
+  );
   const works: Work[] = [writes];
   if (sources.length > 0) {
     const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : choices.cut;

@@ -67,10 +67,10 @@ export class RelatedMerges {
   /** Plans all streams, so many at once. `fail` gets those that cannot be planned. Throws what `fail` throws. */
   async planAll(
     byStream: ReadonlyMap<string, readonly BackupSource[]>,
-    atOnce: number,
+    concurrency: number,
     fail: (stream: string, error: unknown) => void,
   ): Promise<PlannedMerge[]> {
-    const found = readAhead([...byStream], atOnce, ([stream, given]) =>
+    const found = readAhead([...byStream], concurrency, ([stream, given]) =>
       this.#member(stream, given).catch((error: unknown) => void fail(stream, error)),
     );
     for (const member of restoreOrder((await Array.fromAsync(found)).filter((one) => one !== undefined))) {
@@ -91,7 +91,9 @@ export class RelatedMerges {
       await this.#plan(member).catch((error: unknown) => fail(member.config.name, error));
     };
     const members = [...this.#members.values()];
-    await Array.fromAsync(readAhead(members, atOnce, (one) => plans.set(one, plan(one)).get(one) as Promise<void>));
+    await Array.fromAsync(
+      readAhead(members, concurrency, (one) => plans.set(one, plan(one)).get(one) as Promise<void>),
+    );
     return members.flatMap((member) => (member.planned ? this.#shown(member, member.planned) : []));
   }
 

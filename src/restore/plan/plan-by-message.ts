@@ -8,7 +8,7 @@ import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
 
 /** Gaps are filled with messages that are deleted again. This is the most that a restore may publish. */
-const mostGaps = 2_000_000;
+const maxGaps = 2_000_000;
 /** The subject of such a message, and what a server adds for each message in memory. */
 const fillerBytes = 35 + 16;
 
@@ -81,7 +81,7 @@ export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, targe
     );
   }
   const gaps = gapsOf(facts);
-  if (gaps > mostGaps) {
+  if (gaps > maxGaps) {
     refuse(
       "memory-gaps",
       `too many deleted sequence numbers (${gaps}): the restore would have to publish and delete a placeholder message for each one`,

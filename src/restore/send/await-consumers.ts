@@ -15,7 +15,7 @@ export interface ConsumerWait {
   readonly isReady: (info: ConsumerInfo, waitedMs: number) => boolean | Promise<boolean>;
 }
 
-const atOnce = 16;
+const concurrency = 16;
 const longestPauseMs = 250;
 
 /**
@@ -30,7 +30,7 @@ export async function awaitConsumers(
   const clock = clockOf(context);
   let end = clock.monotonic() + withinMs;
   const late: string[] = [];
-  await inParallel(names, atOnce, async (name) => {
+  await inParallel(names, concurrency, async (name) => {
     const began = clock.monotonic();
     const waitedMs = (): number => clock.monotonic() - began;
     let answer: unknown;

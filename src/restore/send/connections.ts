@@ -2,7 +2,7 @@ import type { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 
 /** A connection holds on to the last pieces of each restore until it is closed. */
-const mostBytes = 4 * 1024 * 1024;
+const maxBytes = 4 * 1024 * 1024;
 const leastBytesPerUse = 64 * 1024;
 
 /** What the transfers of a run share: idle connections, as connecting takes as long as a small stream, and turns. */
@@ -29,8 +29,8 @@ export class Connections implements AsyncDisposable {
   keep(connection: Wire, bytes: number): boolean {
     const sent = (this.#sent.get(connection) ?? 0) + Math.max(bytes, leastBytesPerUse);
     this.#sent.set(connection, sent);
-    if (sent < mostBytes) this.#idle.push(connection);
-    return sent < mostBytes;
+    if (sent < maxBytes) this.#idle.push(connection);
+    return sent < maxBytes;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

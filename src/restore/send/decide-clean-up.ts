@@ -43,6 +43,6 @@ function wasCreatedDuringRun({ created, ts }: StreamInfo, { startedMs, nowMs }: 
 
 function fitsInBackup({ state }: StreamInfo, { plan, facts }: PreparedRestore): boolean {
   // With this route, gaps are temporarily filled with messages.
-  const mostMessages = plan.route === "by-message" ? facts.streamLastSequence : facts.messages;
-  return state.messages <= mostMessages && state.last_seq <= facts.streamLastSequence;
+  const maxMessages = plan.route === "by-message" ? facts.streamLastSequence : facts.messages;
+  return state.messages <= maxMessages && state.last_seq <= facts.streamLastSequence;
 }

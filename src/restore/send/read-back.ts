@@ -47,7 +47,7 @@ export async function proveRestored(
 /** A cluster assigns consumers and deletes expired messages shortly after it has answered. */
 const probing: Patience = { withinMs: Number.POSITIVE_INFINITY, everyMs: 20, longestPauseMs: 250 };
 /** The limit is no time, because one probe takes seconds while a consumer has no leader. */
-const mostProbes = 24;
+const maxProbes = 24;
 /** If the meta leader misses a restored consumer, its server asks again every 5 s. This allows for three more tries. */
 const assignMs = 17_000;
 
@@ -71,7 +71,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
     clock.monotonic() < assignedBy &&
     outcome.consumers.some((one) => one.outcome === "missing");
   const isLast = (found: ReadBack): boolean =>
-    found.outcome.mismatches.length === 0 || (++probes >= mostProbes && !mayBeAssigned(found));
+    found.outcome.mismatches.length === 0 || (++probes >= maxProbes && !mayBeAssigned(found));
   let { info, outcome } = await until(context, probing, probe, isLast);
   if (outcome.arrived > 0) {
     const before = plan.expected.streamLastSequence;
@@ -91,9 +91,9 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   };
   const samples = facts.samples.filter((seq) => seq >= first);
   // Each request to a distant server takes time, but each sample may be one of the largest messages.
-  const atOnce = messagesInBudget(Math.min(largestPossible(info), maxPayloadOf(api)));
+  const concurrency = messagesInBudget(Math.min(largestPossible(info), maxPayloadOf(api)));
   try {
-    await inParallel(samples, atOnce, read);
+    await inParallel(samples, concurrency, read);
   } catch (error) {
     if (!isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) throw error;
     const note = `the message counts match, but sample messages could not be read. Cause: ${error.message}`;
@@ -109,7 +109,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
 /** A cluster lists consumers only after this time if one of them has no leader yet. */
 const listMs = 4_000;
 /** The last consumers of an archive are the last to get a leader. */
-const mostAsked = 16;
+const maxAsked = 16;
 
 /** Waits for the leaders of new consumers, which is quicker than a list that waits for them. Never throws. */
 export async function awaitLeaders(
@@ -118,7 +118,7 @@ export async function awaitLeaders(
   names: readonly string[],
   context: Context = {},
 ): Promise<void> {
-  const wait = { stream, names: names.slice(-mostAsked), withinMs: listMs, isReady: isLeaderResponse };
+  const wait = { stream, names: names.slice(-maxAsked), withinMs: listMs, isReady: isLeaderResponse };
   await awaitConsumers(uncancelled(context), api, wait);
 }
 
@@ -159,7 +159,7 @@ export async function settleConfig(session: Session, config: StreamConfig): Prom
 }
 
 /** How many of the newest messages to read. */
-const mostRead = 16;
+const maxRead = 16;
 
 /** Headers that tell who wrote a message. Source: nats-server `server/stream.go`, `server/scheduler.go`. */
 const writers = [
@@ -174,7 +174,7 @@ export async function whoWrites(api: JetStreamApi, info: StreamInfo, after: numb
   const { config, state } = info;
   if (config.mirror) return "the mirror's origin stream";
   const found = new Set<string>();
-  for (let seq = state.last_seq; seq > after && seq > state.last_seq - mostRead; seq--) {
+  for (let seq = state.last_seq; seq > after && seq > state.last_seq - maxRead; seq--) {
     try {
       const message = await findMessage(api, info, { seq });
       if (message) found.add(writers.find(([header]) => header.test(message.headers))?.[1] ?? "publishers");

@@ -21,7 +21,7 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
 import { awaitConsumers } from "./await-consumers.ts";
 
-const atOnce = 16;
+const concurrency = 16;
 
 /**
  * Returns the configuration with one replica. Returns `config` itself if that gains nothing or is not allowed.
@@ -88,7 +88,7 @@ export async function scaleUp(
     throw new RelightError(code, message, { cause: thrown, context: { ...details, isScaleUp: true }, hint });
   });
   const explicit = durables.filter((one) => Number(one.config.num_replicas) > 1);
-  await inParallel(explicit, atOnce, (one) =>
+  await inParallel(explicit, concurrency, (one) =>
     updateConsumer(api, config.name, one.name, one.config).catch(ignoring("PERMISSION_DENIED")),
   );
   if (versionRules(api.serverVersion).electsEmptyConsumers)

@@ -28,7 +28,7 @@ interface Planned {
 }
 
 /** A longer command would be hard to read. */
-const mostNamed = 20;
+const maxNamed = 20;
 
 /** What the old site had, and a plan does not bring back. */
 export function findSiteOmissions(run: SiteRun, planned: Planned): Finding[] {
@@ -41,11 +41,11 @@ export function findSiteOmissions(run: SiteRun, planned: Planned): Finding[] {
     return names.inText(`${planned.map.placeOf(key.slice(0, slash)).name}${key.slice(slash)}`);
   };
   const lost = new Set(backup.lost ? lostKeys(run, planned) : []);
-  const named = lost.size > mostNamed ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
+  const named = lost.size > maxNamed ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
   // A pattern may undo other losses too, so a person has to see its plan.
   const typed = [
     ...accountMap.flatMap((pair) => [Flag.mapAccount, pair.join("=")]),
-    ...(lost.size > mostNamed ? [] : [Flag.yes]),
+    ...(lost.size > maxNamed ? [] : [Flag.yes]),
   ];
   const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
   const deleted = gone.map(keyOf).filter((key) => !lost.has(key));

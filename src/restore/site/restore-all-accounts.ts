@@ -61,7 +61,7 @@ export interface RestoredAccounts extends RestoredSite {
 }
 
 /** Hundreds of accounts may fail for one reason. */
-const mostWarnings = 2;
+const maxWarnings = 2;
 
 /**
  * Restores a site from a repository, or a shard's part of it. The same call finishes a run that was killed, from any
@@ -104,7 +104,7 @@ export async function restoreAllAccounts(
   const lost: LostMessages[] = [];
   const warnings = new Set<string>();
   const warn = (warning: string): void => {
-    if (!warnings.has(warning) && warnings.size < mostWarnings) onEvent({ kind: "unrecorded", warning });
+    if (!warnings.has(warning) && warnings.size < maxWarnings) onEvent({ kind: "unrecorded", warning });
     warnings.add(warning);
   };
   const workers = new SiteWorkers((result) => onEvent({ kind: "site-result", result }));

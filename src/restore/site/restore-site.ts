@@ -25,7 +25,7 @@ export type { RestoreSiteOptions, SiteStreamResult };
  * Small steps share the streams that are under way, each of which holds some memory. A step with many streams or a large
  * one runs alone, as fast as the engine goes.
  */
-const small = { steps: 3, streamsEach: 3, mostStreams: 32 };
+const small = { steps: 3, streamsEach: 3, maxStreams: 32 };
 const largeBytes = 8 * 1024 * 1024;
 
 /**
@@ -121,7 +121,7 @@ async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally:
   const tasks = plan.steps.map((step, index) => {
     const all = step.streams.map((key) => streams.get(key) as SiteStream);
     const own = all.filter((one) => !tally.outcomeOf(one));
-    const isLarge = own.length > small.mostStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
+    const isLarge = own.length > small.maxStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
     const isAlone = isLarge || parallel !== undefined;
     const priorities = all.map((one) => run.priorityOf(one));
     return {

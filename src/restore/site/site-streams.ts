@@ -55,7 +55,7 @@ export interface SiteStreamsOptions extends Context {
   readonly sourceOf: (state: StreamState) => BackupSource;
 }
 
-const atOnce = 16;
+const concurrency = 16;
 
 /** Reads the configuration of every stream, and links copies with their origins. Throws CANCELLED. */
 export async function readSiteStreams(
@@ -73,7 +73,7 @@ export async function readSiteStreams(
     streams.set(key, { key, stream, account, name: `${name}/${stream}`, isMeant, states, origins: [], copies: [] });
   }
   const garbage = new GarbageNudge({ everyBytes: 50 });
-  await inParallel([...streams.values()], atOnce, async (one) => {
+  await inParallel([...streams.values()], concurrency, async (one) => {
     signal?.throwIfAborted();
     garbage.used(1);
     try {

@@ -63,11 +63,11 @@ export type SwapStep =
 export type SwapAim = "swap" | "take-away";
 
 /** A controller may take the name again each time, and a cluster frees it a little after the deletion. */
-const mostAttempts = 12;
+const maxAttempts = 12;
 /** So often a restore is tried that fails for another reason. */
-const mostFailures = 3;
+const maxFailures = 3;
 /** So often a stream is saved that goes on changing. */
-const mostSaves = 3;
+const maxSaves = 3;
 
 /** Pure. */
 export function classifySwapState(facts: readonly SwapFact[], live: LiveStream | undefined): SwapState {
@@ -146,8 +146,8 @@ function isEndless(facts: readonly SwapFact[], step: SwapStep): boolean {
   const recent = since(facts, "gave-up");
   const saves = allOf(since(recent, "blocked"), "saved");
   return (
-    (step === "save" && saves.length >= mostSaves) ||
-    allOf(recent, "blocked").length + allOf(recent, "planned").length > 2 * mostAttempts
+    (step === "save" && saves.length >= maxSaves) ||
+    allOf(recent, "blocked").length + allOf(recent, "planned").length > 2 * maxAttempts
   );
 }
 
@@ -158,17 +158,17 @@ export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: nu
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
   const isRestored = since(facts, "planned", "gave-up", "deleting").some(({ kind }) => kind === "restored");
-  if ((cause === "misplaced" || cause === "no-room") && setbacks.length < mostAttempts) return { pauseMs: 0 };
+  if ((cause === "misplaced" || cause === "no-room") && setbacks.length < maxAttempts) return { pauseMs: 0 };
   if (work === "create") {
     // It has nothing to put back. A cluster needs a while to clear a killed or a deleted restore away.
     const isLeftBehind = (isContinued || hasDeleted(facts)) && (cause === "contested" || cause === "timeout");
     const mayPass = isRestored ? cause === "timeout" : isLeftBehind || cause === "no-receiver";
-    return mayPass && setbacks.length < mostFailures ? { pauseMs: 1_000 } : "stop";
+    return mayPass && setbacks.length < maxFailures ? { pauseMs: 1_000 } : "stop";
   }
   // The old stream must not take the place of a merged one that is proven.
   const end = isGoingBack || (keeps && isRestored) ? "stop" : "give-up";
   if (cause === "dangerous") return "stop";
-  if (cause === "cancelled" || setbacks.length >= mostAttempts) return end;
+  if (cause === "cancelled" || setbacks.length >= maxAttempts) return end;
   if (cause === "contested" || cause === "consumers" || cause === "no-scale") {
     return { pauseMs: 100 * (setbacks.length - 1) };
   }
@@ -176,7 +176,7 @@ export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: nu
   const failures = allOf(since(facts, "gave-up", "saved"), "setback").filter((one) => isFailure(one.cause));
   // A replacement that fails has the old stream to go back to. A cluster needs a while to clear a killed restore away.
   const mustGoOn = isGoingBack || isRestored || (keeps && (hasDeleted(facts) || (isContinued && cause === "timeout")));
-  return (mustGoOn || cause === "no-receiver") && failures.length < mostFailures ? { pauseMs: 1_000 } : end;
+  return (mustGoOn || cause === "no-receiver") && failures.length < maxFailures ? { pauseMs: 1_000 } : end;
 }
 
 const isFailure = (cause: SetbackCause): boolean =>
@@ -187,8 +187,6 @@ export function mayRestoreAgain(facts: readonly SwapFact[]): boolean {
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const again = setbacks.filter(({ cause }) => cause === "consumers").length;
   return (
-    findPlannedFact(facts).work !== "create" &&
-    again < mostFailures &&
-    setbacks.length + 1 < mostAttempts - mostFailures
+    findPlannedFact(facts).work !== "create" && again < maxFailures && setbacks.length + 1 < maxAttempts - maxFailures
   );
 }

@@ -112,7 +112,7 @@ async function play(story: Story): Promise<void> {
 
 const accidents: readonly ModelAccident[] = ["purged", "deleted", "created-anew"];
 /** An undisturbed swap makes fewer requests than this. */
-const mostRequests = 20;
+const maxRequests = 20;
 
 const move = fc.oneof(
   { arbitrary: fc.constantFrom<Move>("first", "last"), weight: 8 },
@@ -127,7 +127,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
 
   it("SW-01: keeps a message that a full stream gets at any moment, although its count stays the same", async () => {
     const full = { accident: "purged", newer: 2, limit: 2, keepsCreated: true, notesBeginning: false } as const;
-    for (let requests = 0; requests < mostRequests; requests++) {
+    for (let requests = 0; requests < maxRequests; requests++) {
       const before = new Array<Move>(requests).fill("first");
       await play({ ...full, keeps: true, moves: [...before, "late-message"] });
       await play({ ...full, keeps: false, mayNotBlock: true, moves: [...before, "publisher"] });
@@ -149,7 +149,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
           notesBeginning: !(bits & 4),
           newer: bits & 8 ? 0 : 2,
         };
-        for (let requests = 0; requests < mostRequests; requests++) {
+        for (let requests = 0; requests < maxRequests; requests++) {
           const before = new Array<Move>(requests).fill("first");
           for (const moves of interruptions) await play({ ...setting, accident, moves: [...before, ...moves] });
         }
@@ -163,7 +163,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
   });
 
   it("SW-02, SW-04, SW-05: creates a stream, and takes nobody else's", async () => {
-    for (let requests = 0; requests < mostRequests; requests++) {
+    for (let requests = 0; requests < maxRequests; requests++) {
       for (const one of disturbances)
         await playCreation([...new Array<Move>(requests).fill("first"), one, "publisher"], true);
     }

@@ -36,8 +36,8 @@ import {
 import { areBack, classifyWorkers, isAwaited, type SeenWorkers } from "./judge-workers.ts";
 import { keptMs } from "./keep-at-origins.ts";
 
-const atOnce = 16;
-const mostRounds = 3;
+const concurrency = 16;
+const maxRounds = 3;
 /** A hold that takes longer than this is announced. */
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
 
@@ -91,7 +91,7 @@ export class Workers {
   async hold(context: Context, patience: Patience, config: StreamConfig): Promise<boolean> {
     const tried = new Set<string>();
     // Workers may start while it waits for the pulls of others.
-    for (let round = 0; round < mostRounds; round++)
+    for (let round = 0; round < maxRounds; round++)
       if (!(await this.#holdMore(context, patience, config, tried))) break;
     return tried.size > 0;
   }
@@ -111,7 +111,7 @@ export class Workers {
     }
     this.#mayBeHeld = true;
     let waiting: ConsumerInfo[] = [];
-    await inParallel(inUse, atOnce, async (one) => {
+    await inParallel(inUse, concurrency, async (one) => {
       this.#marks.set(one.name, (now) => markedAgain(now, one.config, keptNs));
       if (!(await update(api, one, held(one.config, keptNs)).then(() => true, ignoring()))) return;
       const now = await this.#ask(one.name);
@@ -175,7 +175,7 @@ export class Workers {
     const all = consumers.map((one) => ({ ...one, config: this.#marks.get(one.name)?.(one.config) ?? one.config }));
     for (const one of all) if (hasLostMark(one.config)) this.#faults.push(stillHeld(one));
     const marked = all.filter(({ config }) => isMarked(config));
-    await inParallel(marked, atOnce, async (one) => {
+    await inParallel(marked, concurrency, async (one) => {
       if (endsKeeping && !isHeld(one.config)) return await this.#setBack(one, withoutHold(one.config));
       this.#note(one.name);
       await this.#setBack(one, isShortLived(one) ? takingPulls(one.config) : withoutHold(one.config));

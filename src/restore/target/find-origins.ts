@@ -17,7 +17,7 @@ interface Named {
 }
 
 /** How often an account may export what it has imported. */
-const mostHops = 8;
+const maxHops = 8;
 
 /** The imports of an account. Pure. */
 export function importsIn(jwt: string | null | undefined): readonly AccountImport[] {
@@ -59,7 +59,7 @@ export class OriginFinder {
   follow(from: string, api: string, stream: string): string | undefined {
     let { account, domain } = splitIdentity(from);
     let subjects = ["", ".consumer", ".consumer.filter"].map((end) => `${api}.CONSUMER.CREATE.${stream}${end}`);
-    for (let hops = 0; hops < mostHops; hops++) {
+    for (let hops = 0; hops < maxHops; hops++) {
       const subject = subjects[0] ?? "";
       if (subject.startsWith("$JS.API.")) return accountIdentity(account, domain);
       const [next] = (this.#imports.get(account) ?? []).flatMap((one) => {

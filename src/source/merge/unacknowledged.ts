@@ -26,7 +26,7 @@ export interface ReturningMessages {
 }
 
 /** Subjects whose consumers are remembered. */
-const mostSubjects = 64 * 1024;
+const maxSubjects = 64 * 1024;
 
 /**
  * Finds the returning messages that each consumer had not acknowledged at the time of the older history. It reads them
@@ -55,7 +55,7 @@ export async function unacknowledged(
       const matching =
         takers.get(subject) ??
         open.filter(({ filters }) => filters.length === 0 || filters.some((filter) => filter.covers(subject)));
-      if (takers.size < mostSubjects) takers.set(subject, matching);
+      if (takers.size < maxSubjects) takers.set(subject, matching);
       for (const { found, since = 0n } of matching) {
         if ((rows.timestamp[row] as bigint) >= since) found.append(rows.sequence[row] as number);
       }

@@ -32,7 +32,7 @@ export interface RedeliveryCase {
 }
 
 /** A cluster passes pending messages on in one entry of its meta group's log. */
-export const mostPending = 20_000;
+export const maxPending = 20_000;
 /** Source: nats-server `JsDefaultMaxAckPending`. */
 const defaultMaxAckPending = 1_000;
 
@@ -48,7 +48,7 @@ export function findRewindReason(one: RedeliveryCase): GoBackReason | undefined 
   if (config.mem_storage === true) return "mem_storage";
   // From 2.10 to 2.14, the purge of one of its subjects makes such a consumer skip the messages of the others.
   if (one.mayBePurged && filtersOf(config).length > 1) return "filter_subjects";
-  if (one.pending > mostPending) return "too-many";
+  if (one.pending > maxPending) return "too-many";
   if (one.startsAtFloors) return "restore";
   if (one.isNew) return "new-consumer";
   return one.mayGetLateAcks ? "late-acks" : undefined;

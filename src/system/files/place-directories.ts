@@ -32,7 +32,7 @@ interface Staged {
 }
 
 /** How many flushes run together: the disk then flushes its cache once for all of them. */
-const flushedAtOnce = 8;
+const flushConcurrency = 8;
 const flush = promisify(fsync);
 
 /**
@@ -53,7 +53,7 @@ export async function placeDirectories(
     if (attempt(path, () => stage(path, directory))) staged.push({ directory, path });
   }
   const durable = new Set(staged);
-  await inParallel(staged, flushedAtOnce, async (one) => {
+  await inParallel(staged, flushConcurrency, async (one) => {
     try {
       for (const { name } of one.directory.files) await flushFile(join(one.path, name));
       await syncDirectory(one.path);

@@ -81,8 +81,8 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     // The page may have read the repository just before the last backup came.
     const before = (await repository.snapshots()).filter(({ time }) => time < new Date(at)).at(-2);
     const { started } = await repository.readSnapshot(before ?? assert.fail("there was one backup only"));
-    const mostMs = Date.parse(at) - Date.parse(started) + 1_000;
-    assert.ok(msOf(loss) <= mostMs, `it said ${loss}, and there was a backup ${mostMs} ms before`);
+    const maxMs = Date.parse(at) - Date.parse(started) + 1_000;
+    assert.ok(msOf(loss) <= maxMs, `it said ${loss}, and there was a backup ${maxMs} ms before`);
     assert.equal((await server.session.api.streamInfo("ARCHIVE")).state.messages, 60_000);
     const saidMs = msOf(restore);
     assert.ok(tookMs <= about * saidMs + commandMs, `it said ${restore}, and it took ${tookMs} ms`);

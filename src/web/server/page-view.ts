@@ -117,7 +117,7 @@ export class PageView {
   async #read(): Promise<void> {
     // The first read may take long. After that, old facts with a warning are better than a page that hangs.
     if (this.#view.isRead) await this.#view.tryRefresh(timeoutMs);
-    else await this.#view.refresh({ atOnce: true }).catch(() => {});
+    else await this.#view.refresh({ force: true }).catch(() => {});
     this.#trouble = this.#view.trouble;
     this.#readAt = this.#view.clock.monotonic();
     // When a follower dies, only the time tells that the loss grows.

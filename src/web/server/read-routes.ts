@@ -53,7 +53,7 @@ export interface Ask {
   readonly signal: AbortSignal;
 }
 
-const mostMessages = 200;
+const maxMessages = 200;
 
 /** What only reads. */
 export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
@@ -142,7 +142,7 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
     signal,
     subject: query.get("subject") ?? undefined,
     before: number("before", Number.MAX_SAFE_INTEGER),
-    limit: Math.min(number("limit", 50), mostMessages),
+    limit: Math.min(number("limit", 50), maxMessages),
   });
 }
 

@@ -32,7 +32,7 @@ export interface PastSurprise extends Unexpected {
   readonly before?: string | undefined;
 }
 
-const mostUnexpected = 10_000;
+const maxUnexpected = 10_000;
 const restMsPerThousand = 2_000;
 /**
  * The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it.
@@ -161,7 +161,7 @@ export class StreamHistories {
       });
       if (stream.points.length === 0) this.#streams.delete(key);
     }
-    this.#unexpected = this.#unexpected.slice(-mostUnexpected);
+    this.#unexpected = this.#unexpected.slice(-maxUnexpected);
   }
 
   async #measure(signal: AbortSignal): Promise<void> {

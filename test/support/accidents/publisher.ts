@@ -25,7 +25,7 @@ export interface PublisherOptions {
   readonly timeoutMs?: number;
 }
 
-const mostAttempts = 200_000;
+const maxAttempts = 200_000;
 
 /** Publishes messages with texts of their own, and notes every answer. */
 export class Publisher {
@@ -51,7 +51,7 @@ export class Publisher {
   /** Publishes one message after the other, until it is stopped. */
   start(): this {
     this.#running = (async () => {
-      while (!this.#isStopped && this.#count < mostAttempts) {
+      while (!this.#isStopped && this.#count < maxAttempts) {
         await this.#publish(this.#options.timeoutMs ?? 2_000);
         await sleep(this.pauseMs);
       }
@@ -98,7 +98,7 @@ export class Publisher {
       } catch (error) {
         if (!(error instanceof RequestError && error.isNoResponders())) outcome = "unknown";
       }
-      if (seq > 0 || !retries || this.#isStopped || attempt === mostAttempts) {
+      if (seq > 0 || !retries || this.#isStopped || attempt === maxAttempts) {
         this.sent.push({ text, subject, firstBegan, began, ended: performance.now(), outcome, seq });
         return;
       }

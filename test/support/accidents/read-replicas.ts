@@ -14,7 +14,7 @@ interface Info {
 }
 
 /** Before 2.11 nobody can choose the next leader. */
-const mostElections = 40;
+const maxElections = 40;
 /** A follower whose request to catch up was lost asks again after 5 s, and needs a leader then. It counts as current. */
 const catchUpMs = 6_000;
 
@@ -23,7 +23,7 @@ export async function readReplicas(nc: NatsConnection, stream: string): Promise<
   const ask = <T>(verb: string, body?: object): Promise<T> =>
     jsRequest<T>(nc, `STREAM.${verb}.${stream}`, body, { timeout: requestMs });
   const found = new Map<string, LeaderContents>();
-  for (let election = 0; election < mostElections; election++) {
+  for (let election = 0; election < maxElections; election++) {
     const { config, cluster } = await patiently(async () => {
       const info = await ask<Info>("INFO");
       const { leader, replicas = [] } = info.cluster ?? {};

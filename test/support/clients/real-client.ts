@@ -20,7 +20,7 @@ export const clientKinds = [
 export type ClientKind = (typeof clientKinds)[number] | "go watch";
 
 const natsPy = "nats-py==2.17.0";
-const mostStarts = 4;
+const maxStarts = 4;
 const here = import.meta.dirname;
 
 /** A program that reads a stream, and is never restarted. */
@@ -46,7 +46,7 @@ export class RealClient implements Disposable {
       try {
         return await RealClient.#start(kind, url, stream);
       } catch (error) {
-        if (attempt === mostStarts) throw error;
+        if (attempt === maxStarts) throw error;
       }
     }
   }

@@ -17,7 +17,7 @@ export interface PlayOptions {
 }
 
 /** More histories on a stage save starts and elections, but slow each other's writers down. */
-const mostOnStage = 8;
+const maxOnStage = 8;
 
 /** Plays histories, several at a time on the same servers. Throws only if servers do not start. */
 export async function playHistories(
@@ -25,7 +25,7 @@ export async function playHistories(
   { natsCli, follow, part, stages = 3, onPlayed }: PlayOptions = {},
 ): Promise<readonly Played[]> {
   const groups = [...Map.groupBy(histories, ({ setting }) => nameSetting(setting)).values()]
-    .flatMap((same) => [...Map.groupBy(same, (_, index) => Math.floor(index / mostOnStage)).values()])
+    .flatMap((same) => [...Map.groupBy(same, (_, index) => Math.floor(index / maxOnStage)).values()])
     .sort(([a], [b]) => (a?.number ?? 0) - (b?.number ?? 0));
   const all: Played[] = [];
   await inTemporaryDirectory((directory) =>

@@ -4,7 +4,7 @@ import type { Transcript } from "../three-servers/transcript.ts";
 import { type Handwork, handworkIn, recoveriesIn } from "./wording.ts";
 
 /** More than this for one event is a dead end. */
-const mostCommands = 8;
+const maxCommands = 8;
 
 export interface Desk {
   readonly transcript: Transcript;
@@ -55,7 +55,7 @@ export class Operator {
 
   /** Types a command once. If it fails, its output says what comes next. */
   async carryOut(command: string): Promise<void> {
-    if (this.typed.has(command) || this.typed.size >= mostCommands) return;
+    if (this.typed.has(command) || this.typed.size >= maxCommands) return;
     this.changedAt ??= Date.now();
     const { code, stdout } = await this.#type(/ --yes\b/.test(command) ? command : `${command} --yes`);
     this.typed.set(command, stdout);

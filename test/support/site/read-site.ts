@@ -84,7 +84,7 @@ interface StoredMessage {
   readonly data?: string;
 }
 
-const atOnce = 64;
+const concurrency = 64;
 const noMessage = 10_037;
 
 /** Asks the leader for every sequence. Throws if the messages are not as many as the stream's state says. */
@@ -101,8 +101,8 @@ export async function readOneStream(nc: NatsConnection, name: string): Promise<S
     }
   };
   const { first_seq: first, last_seq: last } = info.state;
-  for (let from = Math.max(first, 1); from <= last; from += atOnce) {
-    const count = Math.min(atOnce, last - from + 1);
+  for (let from = Math.max(first, 1); from <= last; from += concurrency) {
+    const count = Math.min(concurrency, last - from + 1);
     for (const one of await Promise.all(Array.from({ length: count }, (_, index) => get(from + index)))) {
       if (one === undefined) continue;
       const [headers, payload] = [Buffer.from(one.hdrs ?? "", "base64"), Buffer.from(one.data ?? "", "base64")];

@@ -58,7 +58,7 @@ export interface Verdict {
   readonly faults: readonly string[];
   /** How many acknowledged messages are lost inside reported gaps. */
   readonly inGaps: number;
-  readonly mostOpen: number;
+  readonly maxOpen: number;
 }
 
 /** A receiver gets a new alarm before the end of the one that it replaces. */
@@ -66,19 +66,19 @@ const handOverMs = 3_000;
 
 export function judge(evidence: Evidence): Verdict {
   const { streams, alarms, alarm, exitCodes } = evidence;
-  const mostOpen = mostOpenOf(alarms);
+  const maxOpen = maxOpenOf(alarms);
   const faults = [
     ...streams.flatMap((stream) => streamFaults(stream, evidence)),
     ...Object.entries(exitCodes).flatMap(([command, code]) => (code === 0 ? [] : [`${command} ends with ${code}`])),
     ...alarms.flatMap(({ id, endedAt }) => (endedAt === undefined ? [`the alarm "${id}" stays open`] : [])),
-    ...(mostOpen > 1 ? [`${mostOpen} alarms were open at the same time`] : []),
+    ...(maxOpen > 1 ? [`${maxOpen} alarms were open at the same time`] : []),
     ...(alarm === "required" && alarms.length === 0 ? ["no alarm was raised"] : []),
     ...(alarm === "forbidden" ? alarms.map(({ id }) => `the alarm "${id}" is false`) : []),
   ];
   const excused = streams.flatMap((stream) =>
     missingOf(stream, evidence.done).filter((message) => isExcused(message, stream, evidence)),
   );
-  return { faults, mostOpen, inGaps: excused.length };
+  return { faults, maxOpen, inGaps: excused.length };
 }
 
 function streamFaults(stream: StreamEvidence, evidence: Evidence): readonly string[] {
@@ -129,7 +129,7 @@ function isInGap({ stream, sequence, sentAt, at }: Acknowledged, { gaps, backedU
   return at >= backedUpAt && sentAt <= failedAt && gaps.some((gap) => gap.stream === stream && covers(gap));
 }
 
-function mostOpenOf(alarms: readonly AlarmPeriod[]): number {
+function maxOpenOf(alarms: readonly AlarmPeriod[]): number {
   const openAt = (time: number): number =>
     alarms.filter(({ beganAt, endedAt = Number.POSITIVE_INFINITY }) => beganAt <= time && endedAt > time + handOverMs)
       .length;

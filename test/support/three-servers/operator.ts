@@ -5,7 +5,7 @@ import { type Installation, leaderOf } from "./installation.ts";
 import { asksForOneAtATime, type Condition, givesAdvice, type Instruction, instructionsIn } from "./wording.ts";
 
 /** More than this for one failure is a dead end. */
-const mostCommands = 12;
+const maxCommands = 12;
 /** A person does not type the same command again at once. */
 const pauseMs = 15_000;
 
@@ -23,7 +23,7 @@ export class Operator {
   }
 
   get hasGivenUp(): boolean {
-    return this.commands.length >= mostCommands;
+    return this.commands.length >= maxCommands;
   }
 
   /** Follows the instructions of a text in their order. When a command fails, its output takes the place of the rest. */

@@ -9,7 +9,7 @@ interface Answer {
 
 const noMessage = 10037;
 const noStream = 10059;
-const atOnce = 50;
+const concurrency = 50;
 const request = { timeout: 5_000 };
 
 /** Reads a stream from its leader, message by message. What the server cannot read is left out. */
@@ -26,8 +26,8 @@ export async function readStored(nc: NatsConnection, stream: string): Promise<re
   const info = await ask<{ state: { first_seq: number; last_seq: number } }>(`STREAM.INFO.${stream}`);
   const { first_seq: first = 0, last_seq: last = 0 } = info?.state ?? {};
   const stored: Stored[] = [];
-  for (let from = Math.max(first, 1); from <= last; from += atOnce) {
-    const sequences = Array.from({ length: Math.min(atOnce, last - from + 1) }, (_, at) => from + at);
+  for (let from = Math.max(first, 1); from <= last; from += concurrency) {
+    const sequences = Array.from({ length: Math.min(concurrency, last - from + 1) }, (_, at) => from + at);
     const answers = await Promise.all(sequences.map((seq) => ask<Answer>(`STREAM.MSG.GET.${stream}`, { seq })));
     for (const { subject, data = "" } of answers.flatMap((answer) => answer?.message ?? [])) {
       // A payload is its id and a filling. Anything else is damaged, and is not the message that was acknowledged.

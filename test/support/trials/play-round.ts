@@ -15,7 +15,7 @@ export interface Played {
 }
 
 /** How often the operator continues after the planned runs, in total and without progress. */
-const mostAttempts = 8;
+const maxAttempts = 8;
 const fruitless = 2;
 
 /** Plays a round on real servers and checks Relight's promises. A round that cannot be played fails too. */
@@ -121,7 +121,7 @@ class Operator {
     const restore = new Set<string>();
     const accept = new Set<string>();
     let same = 0;
-    for (let more = 0; more < mostAttempts && same < fruitless; more++) {
+    for (let more = 0; more < maxAttempts && same < fruitless; more++) {
       const text = this.said.at(-1)?.text ?? "";
       const before = summaryOf(this.said.at(-1));
       const printed = printedCommands(text).find((words) => !tried.has(words.join(" ")));

@@ -28,7 +28,7 @@ const partial = ".partial";
 /** A partial file of this age is abandoned: an active writer changes it more often. */
 const abandonedMs = 24 * 3_600_000;
 /** How many files one look-up touches. */
-const mostLookedUp = 500;
+const maxLookedUp = 500;
 
 /** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
@@ -60,7 +60,7 @@ export class DiskStore implements Store {
   }
 
   async lookUp(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>> {
-    const asked = names.slice(0, mostLookedUp);
+    const asked = names.slice(0, maxLookedUp);
     const found = await this.#found(folderIn(names[0] ?? ""), async () => asked);
     const byName = new Map(found.map((object) => [object.name, object]));
     return new Map(asked.map((name) => [name, byName.get(name)]));

@@ -2,7 +2,7 @@
 const leastMs = 1_500;
 const mebibyte = 1024 * 1024;
 /** To transfer more than this twice would cost a slow link too much. */
-const mostBytes = 4 * mebibyte;
+const maxBytes = 4 * mebibyte;
 /** Until an upload of its size has been answered, the link is taken to carry only this many bytes a second. */
 const slowLink = 64 * 1024;
 
@@ -17,7 +17,7 @@ export class AdaptiveTimeout {
   /** The silence after which a request is sent again. Undefined if it has sent or received too much for that. */
   msFor(sentBytes: number, receivedBytes: number): number | undefined {
     const bytes = sentBytes + receivedBytes;
-    if (bytes > mostBytes) return undefined;
+    if (bytes > maxBytes) return undefined;
     const usualMs = this.#usualMs.get(sizeClass(sentBytes));
     if (usualMs === undefined) return leastMs + (1000 * bytes) / slowLink;
     return Math.max(leastMs + (1000 * bytes) / mebibyte, 3 * usualMs);

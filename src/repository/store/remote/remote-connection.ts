@@ -20,7 +20,7 @@ const firstIdleMs = 20_000;
 /** After these, the next attempt gets a new client. A file of credentials may have been renewed since it was read. */
 const needNewClient: readonly Reason[] = ["credentials", "expired", "no credentials", "moved"];
 /** Servers that send a request back and forth must not keep it going for ever. */
-const mostMoves = 3;
+const maxMoves = 3;
 
 /** Makes requests to a service: loads its client on first use, gives stuck attempts up, and retries. */
 export class RemoteConnection {
@@ -44,9 +44,9 @@ export class RemoteConnection {
   /** `work` may run several times, also at once. Throws a RemoteFailure, and what `connect` throws. */
   async run<Result>(
     work: (attempt: Attempt) => Promise<Result>,
-    { mostRetryMs = Infinity, ...transfer }: Transfer & { readonly mostRetryMs?: number } = {},
+    { maxRetryMs = Infinity, ...transfer }: Transfer & { readonly maxRetryMs?: number } = {},
   ): Promise<Result> {
-    const backoff = new Backoff(this.#clock, Math.min(this.#retryTimeoutMs, mostRetryMs));
+    const backoff = new Backoff(this.#clock, Math.min(this.#retryTimeoutMs, maxRetryMs));
     let hasReconnected = false;
     for (let moves = 0; ; ) {
       const connecting = this.#connected();
@@ -65,7 +65,7 @@ export class RemoteConnection {
         if (needsClient && this.#service === connecting) this.#service = undefined;
         if (!(failure instanceof RemoteFailure)) throw error;
         const { reason } = failure;
-        if (reason === "moved" && moves++ < mostMoves) continue;
+        if (reason === "moved" && moves++ < maxMoves) continue;
         const isRefused = reason === "credentials" || reason === "expired";
         if (service && isRefused && !hasReconnected && (await this.#mayHaveOtherCredentials(service))) {
           hasReconnected = true;

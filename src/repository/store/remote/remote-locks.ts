@@ -7,7 +7,7 @@ import type { RemoteBucket } from "./remote-bucket.ts";
 import type { LockedObject, RemoteHistory } from "./remote-history.ts";
 import { type LockSigns, RemoteFailure, type RemoteLocks, unlessReason } from "./remote-service.ts";
 
-const locksAtOnce = 16;
+const lockConcurrency = 16;
 
 type LockedStore = Pick<Store, "list"> & { readonly history: RemoteHistory };
 type IsNeeded = (object: StoredObject) => boolean;
@@ -60,7 +60,7 @@ export async function renewLocks(
   const older = objects.filter(({ modified }) => modified <= now);
   const refusals: RemoteFailure[] = [];
   let renewed = 0;
-  await inParallel(older, locksAtOnce, async (object) => {
+  await inParallel(older, lockConcurrency, async (object) => {
     // An object keeps the mode that it has, because a change takes more permissions.
     const lock = { until, isFinal: object.lock?.isFinal ?? rule.isFinal };
     try {

@@ -109,7 +109,7 @@ export class RemoteStore implements Store {
     const bucket = this.#bucket;
     // Backups and the status ask for the rules, and must not wait long for a server that fails at only this request.
     return await bucket.connection
-      .run(({ service, signal }) => service.rules(bucket.at("").key, signal), { mostRetryMs: 5_000 })
+      .run(({ service, signal }) => service.rules(bucket.at("").key, signal), { maxRetryMs: 5_000 })
       .catch(bucket.fail());
   }
 

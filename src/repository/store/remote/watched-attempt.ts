@@ -25,7 +25,7 @@ export interface Watch extends Transfer {
 }
 
 /** How often one attempt is sent again. Each wait is twice as long as the one before. */
-const mostRepeats = 3;
+const maxRepeats = 3;
 /** A wait is made of several timers. A busy process then reads the answers that have come before it is over. */
 const timersInWait = 4;
 
@@ -116,7 +116,7 @@ export class WatchedAttempt<Result> {
   #repeatAfter(timers: number): void {
     const { clock, patience, sentBytes = 0 } = this.#watch;
     const waitMs = patience.msFor(sentBytes, this.#receivedBytes);
-    if (waitMs === undefined || this.#repeats === mostRepeats) return;
+    if (waitMs === undefined || this.#repeats === maxRepeats) return;
     const next = (): void => {
       if (timers === 1) {
         this.#repeats++;

@@ -18,7 +18,7 @@ export interface Room {
 }
 
 /** One answer of the server lists this many. */
-const mostSubjects = 100_000;
+const maxSubjects = 100_000;
 
 /** Never throws. */
 export async function readCapacity(api: JetStreamApi, info: StreamInfo): Promise<Room> {
@@ -26,7 +26,7 @@ export async function readCapacity(api: JetStreamApi, info: StreamInfo): Promise
   const [most, subjects] = [limitOf(config.max_msgs_per_subject), state.num_subjects ?? 0];
   if (!Number.isFinite(most) || state.messages - subjects < most - 1) return { info, fullSubjects: 0 };
   if (most === 1) return { info, fullSubjects: subjects };
-  if (subjects > mostSubjects) return { info, fullSubjects: undefined };
+  if (subjects > maxSubjects) return { info, fullSubjects: undefined };
   const listed = await api
     .request<StreamInfo>(`STREAM.INFO.${config.name}`, { subjects_filter: ">" })
     .catch(ignoring());

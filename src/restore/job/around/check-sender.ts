@@ -89,7 +89,7 @@ async function narrowed(api: JetStreamApi, info: StreamInfo, whole: Range, time:
   return { after, last: later ? Math.min(whole.last, later.seq - 1) : whole.last };
 }
 
-const mostRead = 1_000;
+const maxRead = 1_000;
 
 /** Whether one of these messages went to one of `subjects`. Undefined if some are gone, or they are too many to read. */
 async function hasRepublished(
@@ -103,7 +103,7 @@ async function hasRepublished(
   const { src, dest = ">" } = republishOf(sender.config);
   const source = new SubjectPattern(src || ">");
   let count = 0;
-  for (let seq = after + 1; seq <= last && count < mostRead; count++) {
+  for (let seq = after + 1; seq <= last && count < maxRead; count++) {
     const found = await findMessage(api, sender, { seq, next_by_subj: ">" });
     if (found?.subject === undefined || found.seq > last) break;
     const target = renamed({ from: source.text, to: dest }, found.subject);

@@ -9,7 +9,7 @@ import { type Reach, receivingStreams, republishTargets } from "../../plan/recei
 
 /** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
 const addedBytes = 200;
-const mostSubjects = 10_000;
+const maxSubjects = 10_000;
 
 interface Receiver {
   readonly info: StreamInfo;
@@ -61,7 +61,7 @@ export class Receivers {
       const unsent = receiver.getsPayloads ? 0 : payload.length;
       const size = bytes - unsent + (config.mirror ? 0 : addedBytes + subject.length);
       receiver.messages++;
-      if ((receiver.subjects?.add(subject).size ?? 0) > mostSubjects) receiver.subjects = undefined;
+      if ((receiver.subjects?.add(subject).size ?? 0) > maxSubjects) receiver.subjects = undefined;
       receiver.bytes += overheadBytes(config, true) + subject.length + size;
       const most = limitOf(config.max_msg_size);
       if (size > most && headers.length + payload.length - unsent <= most) tooSmall ??= config;

@@ -7,7 +7,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { shortNameList } from "../../../text/text.ts";
 
 /** Each costs two round trips. Later subjects are covered by the first message of each window. */
-const mostSubjects = 32;
+const maxSubjects = 32;
 
 /** An account's mapping can change a message's subject, and no request shows it. So the first ones are read back. */
 export class SubjectProof {
@@ -24,7 +24,7 @@ export class SubjectProof {
 
   /** How many of these may be sent together. A message with a new subject goes alone. */
   sendable(messages: readonly Message[]): number {
-    const at = this.#tried.size < mostSubjects ? messages.findIndex(({ subject }) => !this.#tried.has(subject)) : -1;
+    const at = this.#tried.size < maxSubjects ? messages.findIndex(({ subject }) => !this.#tried.has(subject)) : -1;
     return at < 0 ? messages.length : Math.max(1, at);
   }
 
@@ -39,7 +39,7 @@ export class SubjectProof {
   /** Reads a stored message back. A worker may have taken it already. Throws RESTORE_FAILED if it has another subject. */
   async check({ subject, sequence }: Message, place: number): Promise<void> {
     if (this.#tried.has(subject) && !this.#unread.has(subject)) return;
-    if (this.#tried.size < mostSubjects) this.#tried.add(subject);
+    if (this.#tried.size < maxSubjects) this.#tried.add(subject);
     const stored = await findMessage(this.#api, this.#info, { seq: place }).catch(ignoring());
     const found = stored?.seq === place ? stored.subject : undefined;
     if (found === subject) this.#unread.delete(subject);

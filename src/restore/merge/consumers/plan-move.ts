@@ -43,7 +43,7 @@ export interface PlannedMove {
 }
 
 /** No more is read only to count the messages of a filter. */
-const mostCounted = { messages: 100_000, bytes: 256 * 1024 * 1024 };
+const maxCounted = { messages: 100_000, bytes: 256 * 1024 * 1024 };
 
 /** Plans the undo of one consumer. It reads messages only for times and filters. Throws what the stream's source throws. */
 export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<PlannedMove> {
@@ -134,7 +134,7 @@ const deliveriesOf = (former: readonly FormerConsumer[]): number =>
 
 function isTooMuch({ count }: SequenceRanges, { description, sequences }: History): boolean {
   const bytesEach = (description.facts.bytes ?? 0) / Math.max(1, sequences.count);
-  return count > mostCounted.messages || count * bytesEach > mostCounted.bytes;
+  return count > maxCounted.messages || count * bytesEach > maxCounted.bytes;
 }
 
 /** `after`: where it began. `next`: where its successor did. */

@@ -47,8 +47,8 @@ export const backupFeed =
   };
 
 /** A key that is overwritten during the reading moves to the end of the stream, so the reading goes on there. */
-const mostFurther = 100_000;
-const atOnce = 64;
+const maxFurther = 100_000;
+const concurrency = 64;
 
 type LiveReading = Pick<CaptureOptions, "signal" | "further">;
 
@@ -90,13 +90,13 @@ async function readDescriptions(
   };
   let last = 0;
   await capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }))(async (some) => {
-    for (const one of (await Array.fromAsync(readAhead(some, atOnce, withPayload))).flat())
+    for (const one of (await Array.fromAsync(readAhead(some, concurrency, withPayload))).flat())
       add({ ...one, subject: subjectBytes(one.subject) });
     last = some.at(-1)?.sequence ?? last;
   });
   // Without its next description, such an object would look absent.
   const lastOf = (subject: string) => getMessage(api, name, { last_by_subj: subject });
-  const newest = await Array.fromAsync(readAhead([...overwritten], atOnce, lastOf));
+  const newest = await Array.fromAsync(readAhead([...overwritten], concurrency, lastOf));
   const later = newest.flatMap((one) => (one && one.seq > last ? one : [])).sort((a, b) => a.seq - b.seq);
   const nuids: string[] = [];
   const sink: Pick<CaptureSink, "take"> = {
@@ -139,7 +139,7 @@ export async function readLiveContents(
   const add = (message: PassingMessage): void => {
     if (message.time > after) contents.add(message);
   };
-  const reading = { signal, further: mostFurther };
+  const reading = { signal, further: maxFurther };
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   if (kind === "objects" && methods.includes("consumer")) {
     const chunks = new ObjectChunks(api, config.name);

@@ -10,7 +10,7 @@ import { type MessageFeed, readLiveContents } from "./read-contents.ts";
 import { WriteWindow } from "./write-window.ts";
 
 /** Each object also needs requests to the API, whose queue all accounts share. */
-const atOnce = 64;
+const concurrency = 64;
 
 /** An object whose chunks are on their way. */
 interface Upload {
@@ -45,7 +45,7 @@ class ObjectWrites {
   constructor(run: KeysRun) {
     this.chunks = new ObjectChunks(run.api, run.info.config.name);
     this.#run = run;
-    this.#window = new WriteWindow(run, atOnce);
+    this.#window = new WriteWindow(run, concurrency);
     this.#used = run.prepared.live.usedNuids();
   }
 

@@ -8,13 +8,13 @@ import { serverNow } from "./prepare-keys.ts";
 import { WriteWindow } from "./write-window.ts";
 
 /** A stream's queue accepts this much without refusing messages. */
-const atOnce = 500;
+const concurrency = 500;
 const deletion = [{ name: "KV-Operation", value: "DEL" }];
 
 /** Writes the old values of keys as new revisions, and deletes keys with a marker, which keeps their history. */
 export function writeValues(run: KeysRun): Promise<void> {
   const { prepared, info, writer, settle } = run;
-  const window = new WriteWindow(run, atOnce);
+  const window = new WriteWindow(run, concurrency);
   const send = (write: KeyWrite, headers: Uint8Array, payload: Uint8Array): Promise<void> =>
     window.start(payload.length, async () =>
       settle(write, await writer.writeEntry(write.planned.key, headers, payload)),

@@ -1,6 +1,6 @@
 import type { Context } from "../../../system/context.ts";
 
-const mostBytes = 8 * 1024 * 1024;
+const maxBytes = 8 * 1024 * 1024;
 
 /** Runs many writes at a time, in bounded memory. The first one that throws stops the start of further ones. */
 export class WriteWindow {
@@ -18,7 +18,7 @@ export class WriteWindow {
 
   /** Resolves when the write has begun. Only one call may wait at a time. Throws the error of an earlier write. */
   async start(bytes: number, write: () => Promise<void>): Promise<void> {
-    while (this.#count >= this.#most || (this.#count > 0 && this.#bytes + bytes > mostBytes)) await this.#oneEnded();
+    while (this.#count >= this.#most || (this.#count > 0 && this.#bytes + bytes > maxBytes)) await this.#oneEnded();
     if (this.#failure) throw this.#failure.error;
     this.#context.signal?.throwIfAborted();
     this.#count++;

@@ -1,6 +1,6 @@
 import { Flag } from "../../../hints/flag.ts";
 import type { MergedConsumer } from "../../../source/merge/merge-consumers.ts";
-import { type GoBackReason, mostPending } from "../../../source/merge/why-go-back.ts";
+import { type GoBackReason, maxPending } from "../../../source/merge/why-go-back.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 
 /** So many consumers get lines of their own. */
@@ -13,7 +13,7 @@ const reasons: Readonly<Record<GoBackReason, string>> = {
   max_deliver: "the consumer's max_deliver is too low for selective redelivery",
   mem_storage: "in-memory consumers (mem_storage) do not support selective redelivery",
   filter_subjects: "a purge can cause a consumer with filter_subjects to skip messages",
-  "too-many": `the consumer missed more than ${groupDigits(mostPending)} messages`,
+  "too-many": `the consumer missed more than ${groupDigits(maxPending)} messages`,
   restore: "the server cannot restore pending redeliveries for this stream",
   "new-consumer": "the consumer was created after the plan",
   "late-acks": "a late acknowledgement could apply to a restored message",

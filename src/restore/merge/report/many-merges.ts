@@ -7,7 +7,7 @@ import { mergeDoubts } from "./merge-report.ts";
 
 /** The plans of more streams than this are summed up. */
 export const fewMerges = 10;
-const mostWarnings = 8;
+const maxWarnings = 8;
 
 const namesOf = (some: readonly { readonly stream: string }[]): string =>
   shortNameList(
@@ -70,7 +70,7 @@ export function foldedRemarks(
   remarks: readonly { readonly stream: string; readonly text: string }[],
 ): readonly string[] {
   const groups = [...Map.groupBy(remarks, ({ text }) => text.replace(/"[^"]*"|\d[\d,.]*/g, "")).values()];
-  const lines = groups.slice(0, mostWarnings).map((group) => {
+  const lines = groups.slice(0, maxWarnings).map((group) => {
     const [first, ...similar] = group;
     if (similar.every(({ text }) => text === first?.text)) return `${namesOf(group)}: ${first?.text}`;
     return `${first?.stream}: ${first?.text} (similar for ${namesOf(similar)})`;

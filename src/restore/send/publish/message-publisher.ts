@@ -9,8 +9,8 @@ import { until } from "../../../system/until.ts";
 import { fieldOf } from "./acted-upon-headers.ts";
 
 /** A stream's queue accepts this much without refusing messages. */
-const mostInFlight = 1_000;
-const mostBytesInFlight = 8 * 1024 * 1024;
+const maxInFlight = 1_000;
+const maxBytesInFlight = 8 * 1024 * 1024;
 const silenceMs = 30_000;
 
 /** The shortest duplicate window that servers accept. */
@@ -19,7 +19,7 @@ export const shortestDuplicateWindowNs = 100_000_000;
 const forgottenMs = 350;
 const rememberedMs = 5_000;
 /** How often to send a message again that the server takes for a duplicate. */
-const mostTries = 100;
+const maxTries = 100;
 
 /** Headers that make every stream refuse the message. */
 const refusedByAll = new TextEncoder().encode("NATS/1.0\r\nNats-Expected-Stream: .\r\n\r\n");
@@ -111,9 +111,9 @@ export class MessagePublisher {
     const id = fieldOf(headers, "Nats-Msg-Id");
     const repeated = id !== undefined && (await this.#repeats(id));
     if (this.#next === this.#options.first) await this.#reached(subject);
-    if (this.#sizes.size >= mostInFlight || this.#bytes >= mostBytesInFlight) {
+    if (this.#sizes.size >= maxInFlight || this.#bytes >= maxBytesInFlight) {
       // Wait until half is free, so that not every acknowledgement wakes this up.
-      await this.#until(() => this.#sizes.size < mostInFlight / 2 && this.#bytes < mostBytesInFlight / 2);
+      await this.#until(() => this.#sizes.size < maxInFlight / 2 && this.#bytes < maxBytesInFlight / 2);
     }
     if (this.#error !== undefined) throw this.#error;
     const size = headers.length + payload.length;
@@ -124,7 +124,7 @@ export class MessagePublisher {
     const send = (): void => this.#nc.publish(subject, payload, options);
     send();
     if (!repeated) return;
-    this.#again = { send, left: mostTries };
+    this.#again = { send, left: maxTries };
     await this.drained();
     this.#again = undefined;
   }

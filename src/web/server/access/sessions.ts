@@ -12,7 +12,7 @@ import { isPassword } from "./passwords.ts";
 const idleMs = 12 * hourMs;
 /** After a wrong password everybody waits a little. */
 const wrongMs = 500;
-const mostWaiting = 20;
+const maxWaiting = 20;
 
 interface Session {
   readonly user: string;
@@ -40,7 +40,7 @@ export class Sessions {
 
   /** Returns the header that signs somebody in. Throws NOT_SIGNED_IN, LOCKED. */
   async begin(request: IncomingMessage, user: unknown, password: unknown): Promise<string> {
-    if (this.#waiting >= mostWaiting) {
+    if (this.#waiting >= maxWaiting) {
       throw new RelightError("LOCKED", "too many concurrent sign-in attempts", { hint: "Try again in a minute." });
     }
     this.#waiting++;

@@ -21,7 +21,7 @@ export interface JobsOptions extends Context {
 /** Progress is sent to the browser at most this often. */
 const tellEveryMs = 250;
 /** Ended jobs that are remembered. */
-const mostJobs = 50;
+const maxJobs = 50;
 
 /** What people have begun on the page. One job runs at a time. */
 export class Jobs {
@@ -65,7 +65,7 @@ export class Jobs {
       this.#running = undefined;
       throw error;
     }
-    for (const old of [...this.#jobs.keys()].slice(0, -mostJobs)) this.#jobs.delete(old);
+    for (const old of [...this.#jobs.keys()].slice(0, -maxJobs)) this.#jobs.delete(old);
     this.#jobs.set(id, job);
     const run = async (): Promise<void> => {
       let end: { readonly state: "done" | "failed"; readonly text: string; readonly hint?: string };

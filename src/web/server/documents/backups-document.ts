@@ -5,9 +5,9 @@ import { isUnreadable, keyOf, readableSnapshots } from "../../../repository/snap
 import type { Snapshot } from "../../../repository/snapshots/snapshot.ts";
 import type { BackupRow, BackupsDocument } from "../api.ts";
 
-const atOnce = 25;
+const pageSize = 25;
 /** A run can fail for thousands of streams. */
-const mostNotes = 3;
+const maxNotes = 3;
 
 type Read = Omit<BackupRow, "isHeld">;
 
@@ -26,19 +26,19 @@ export class PastBackups {
   async list(before: Date | undefined): Promise<BackupsDocument> {
     const all = await this.#repository.snapshots();
     const older = all.filter(({ time }) => before === undefined || time < before);
-    const names = older.slice(-atOnce).reverse();
+    const names = older.slice(-pageSize).reverse();
     const expired = this.#repository.timeline?.expiry.backups;
     const known = new Map(expired === this.#expired ? this.#known : []);
     const unread = names.filter(({ id }) => !known.has(id));
     for await (const snapshot of readableSnapshots(this.#repository, unread, undefined, isUnreadable))
       known.set(snapshot.id, backupRow(snapshot));
-    this.#known = new Map([...known].slice(-4 * atOnce));
+    this.#known = new Map([...known].slice(-4 * pageSize));
     this.#expired = expired;
     const held = await heldSnapshots(this.#repository);
     return {
       count: all.length,
       backups: names.map((name) => ({ ...(known.get(name.id) ?? unreadable(name)), isHeld: held.has(name.id) })),
-      next: older.length > atOnce ? (names.at(-1)?.time.toISOString() ?? null) : null,
+      next: older.length > pageSize ? (names.at(-1)?.time.toISOString() ?? null) : null,
     };
   }
 }
@@ -51,14 +51,14 @@ export function backupRow({ id, finished, streams, unexpected, addedBytes }: Sna
     (one) => one.vanishedAt === null && !failed.has(keyOf(one)) && !failed.has(keyOf({ ...one, stream: "*" })),
   );
   const notes = unexpected.map((one) => `${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}`);
-  const more = notes.length - mostNotes;
+  const more = notes.length - maxNotes;
   return {
     id,
     at: finished,
     streams: present.length,
     addedBytes,
     messages: present.reduce((sum, { messages }) => sum + messages, 0),
-    notes: [...notes.slice(0, mostNotes), ...(more > 0 ? [`and ${more} more`] : [])],
+    notes: [...notes.slice(0, maxNotes), ...(more > 0 ? [`and ${more} more`] : [])],
   };
 }
 

@@ -8,14 +8,14 @@ import type { ClusterPicture, PageState, ReplicaRow } from "../api.ts";
 const lights: Readonly<Record<Light, PageState>> = { green: "safe", yellow: "late", red: "wrong", unknown: "late" };
 
 /** The worst come first, so the rest is healthy or like them. */
-const mostStreams = 200;
+const maxStreams = 200;
 
 /** The servers, and which stream has replicas where. A dead server cannot tell, so the ledger does. Pure. */
 export function clusterPicture(clusterState: ClusterState, ledger: Ledger): ClusterPicture {
   const status = clusterStatus(clusterState, ledger, vanishedStreams(ledger, clusterState));
   const { later } = clusterState;
   const answering = new Set(later.servers.filter(({ answers }) => answers === true).map(({ name }) => name));
-  const streams = status.streams.toSorted((a, b) => byLight(a.light, b.light)).slice(0, mostStreams);
+  const streams = status.streams.toSorted((a, b) => byLight(a.light, b.light)).slice(0, maxStreams);
   return {
     servers: status.servers.map(({ server, light, reason }) => {
       const version = later.servers.find(({ name }) => name === server)?.version;

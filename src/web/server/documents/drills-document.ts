@@ -49,7 +49,7 @@ export function drillDocument(drill: PastDrillReport): Omit<DrillDocument, "sign
 }
 
 /** Older ones are not shown. */
-const mostDrills = 200;
+const maxDrills = 200;
 
 /** The last drills of a repository. Each report is read once. */
 export class PastDrills {
@@ -62,7 +62,7 @@ export class PastDrills {
 
   /** Newest first. Throws what the repository throws. */
   async list(): Promise<readonly PastDrillReport[]> {
-    const reports = (await listReports(this.#repository, restoreDrill)).slice(-mostDrills).reverse();
+    const reports = (await listReports(this.#repository, restoreDrill)).slice(-maxDrills).reverse();
     const drills = (await Promise.all(reports.map((name) => this.#read(name)))).filter((one) => one !== undefined);
     this.#known = new Map(drills.map((drill) => [drill.id, drill]));
     return drills;

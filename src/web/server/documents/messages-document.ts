@@ -95,7 +95,7 @@ async function presentValues(
 }
 
 /** Longer texts are cut. */
-const mostText = 4096;
+const maxText = 4096;
 
 export function messageDocument(message: ArchivedMessage, kind: BucketKind | undefined): MessageDocument {
   const { sequence, time, subject, headers, payload } = message;
@@ -116,7 +116,7 @@ export function messageDocument(message: ArchivedMessage, kind: BucketKind | und
 function textOf(payload: Uint8Array): string | null {
   try {
     // A cut may go through a letter, which `stream` permits.
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(payload.subarray(0, mostText), { stream: true });
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(payload.subarray(0, maxText), { stream: true });
     return text.includes("\0") ? null : text;
   } catch {
     return null;

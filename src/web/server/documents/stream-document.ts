@@ -135,7 +135,7 @@ function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config
 }
 
 /** Timelines do not show the alarms of older reports. */
-const mostReports = 500;
+const maxReports = 500;
 
 interface PastAlarm extends Omit<RaisedAlarm, "hint"> {
   /** RFC 3339; undefined: the alarm is still open. */
@@ -153,7 +153,7 @@ export class PastAlarms {
 
   /** Throws what the repository throws. */
   async list(): Promise<readonly PastAlarm[]> {
-    const reports = (await listReports(this.#repository, "alarms")).slice(-mostReports);
+    const reports = (await listReports(this.#repository, "alarms")).slice(-maxReports);
     const found = new Map<string, readonly PastAlarm[]>();
     await inParallel(reports, 16, async (report) => {
       const read = async (): Promise<readonly PastAlarm[]> => {

@@ -22,7 +22,7 @@ export interface WantedValues {
 }
 
 /** So many backups in which the bucket differs are searched. */
-const mostBackups = 50;
+const maxBackups = 50;
 
 /**
  * The values that the backups have of one key or object, the newest first. Each message is read once. `points`: oldest
@@ -34,7 +34,7 @@ export async function valuesDocument(
   points: readonly BackupPoint[],
 ): Promise<ValuesDocument> {
   const changed = points.filter((one, at) => one.lastSequence !== points[at + 1]?.lastSequence).toReversed();
-  const searched = changed.slice(0, mostBackups);
+  const searched = changed.slice(0, maxBackups);
   const found = new Map<bigint, ValuesDocument["values"][number]>();
   let read = { created: "", sequences: new SequenceRanges() };
   for (const snapshot of ["latest", ...searched.map((one) => one.snapshot)]) {

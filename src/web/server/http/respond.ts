@@ -78,7 +78,7 @@ export function beginEvents(response: ServerResponse): void {
 }
 
 /** The limit for request bodies. Valid requests are much smaller. */
-const mostBytes = 64 * 1024;
+const maxBytes = 64 * 1024;
 
 /** The object that a request carries. Throws USAGE. */
 export async function readJson(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
@@ -86,7 +86,7 @@ export async function readJson(request: IncomingMessage): Promise<Readonly<Recor
   let bytes = 0;
   for await (const part of request as AsyncIterable<Buffer>) {
     bytes += part.length;
-    if (bytes > mostBytes) throw new RelightError("USAGE", `the request body exceeds the limit of ${mostBytes} bytes`);
+    if (bytes > maxBytes) throw new RelightError("USAGE", `the request body exceeds the limit of ${maxBytes} bytes`);
     parts.push(part);
   }
   if (bytes === 0) return {};

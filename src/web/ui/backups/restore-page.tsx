@@ -15,7 +15,7 @@ interface Props {
 }
 
 /** The others are found by their names. */
-const mostShown = 200;
+const maxShown = 200;
 
 /** Restores several streams of one account in one run, so that origins come before their mirrors. */
 export function RestorePage({ streams, mayRestore }: Props) {
@@ -102,7 +102,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
             </button>
           </p>
           <fieldset class="names" aria-label="Streams">
-            {found.slice(0, mostShown).map(({ stream, state, note }) => (
+            {found.slice(0, maxShown).map(({ stream, state, note }) => (
               <label key={stream}>
                 <input
                   type="checkbox"
@@ -115,7 +115,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
                 {stream} <small>{note}</small>
               </label>
             ))}
-            {found.length > mostShown && <p class="soft">{found.length - mostShown} more not shown. Search by name.</p>}
+            {found.length > maxShown && <p class="soft">{found.length - maxShown} more not shown. Search by name.</p>}
           </fieldset>
           <fieldset aria-label="Restore mode">
             <label>

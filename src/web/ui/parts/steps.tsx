@@ -35,14 +35,14 @@ export function Steps({ steps }: { readonly steps: readonly ClusterStep[] }) {
   );
 }
 
-const mostSteps = 30;
+const maxSteps = 30;
 
 /** A count, and the steps that need attention. */
 function ManySteps({ steps }: { readonly steps: readonly ClusterStep[] }) {
   const those = (wanted: ClusterStep["state"]): readonly ClusterStep[] => steps.filter(({ state }) => state === wanted);
   return (
     <>
-      <Steps steps={[...those("failed"), ...those("blocked"), ...those("running")].slice(0, mostSteps)} />
+      <Steps steps={[...those("failed"), ...those("blocked"), ...those("running")].slice(0, maxSteps)} />
       <details>
         <summary>
           {those("done").length} of {steps.length} completed
@@ -114,7 +114,7 @@ export function JobProgress({ id, lead }: JobProps) {
             </p>
           ))
         )}
-        {job.steps.length > mostSteps ? <ManySteps steps={job.steps} /> : <Steps steps={job.steps} />}
+        {job.steps.length > maxSteps ? <ManySteps steps={job.steps} /> : <Steps steps={job.steps} />}
         {job.summary && <Summary parts={job.summary} />}
       </div>
     </section>
