@@ -190,8 +190,11 @@ function memberOf(ranges: readonly Range[]): (sequence: number) => boolean {
 
 function* messagesIn(segment: Buffer): Generator<Message> {
   for (const cursor = new Cursor(segment); !cursor.isAtEnd; ) {
-    const [subjectLength, zigzag, seq] = [cursor.number(), cursor.bigint(), cursor.number()];
-    const [headersLength, payloadLength] = [cursor.number(), cursor.number()];
+    const subjectLength = cursor.number();
+    const zigzag = cursor.bigint();
+    const seq = cursor.number();
+    const headersLength = cursor.number();
+    const payloadLength = cursor.number();
     const time = rfc3339(zigzag % 2n === 0n ? zigzag / 2n : -(zigzag + 1n) / 2n);
     const subject = cursor.take(subjectLength).toString();
     yield { seq, time, subject, headers: cursor.take(headersLength), data: cursor.take(payloadLength) };
@@ -227,7 +230,8 @@ const namesIn = (directory: string, pattern: RegExp): string[] =>
   (existsSync(directory) ? readdirSync(directory) : []).filter((name) => pattern.test(name)).sort();
 
 function readFileRange(path: string, offset: number, length: number): Buffer {
-  const [file, bytes] = [openSync(path, "r"), Buffer.alloc(length)];
+  const file = openSync(path, "r");
+  const bytes = Buffer.alloc(length);
   try {
     if (readSync(file, bytes, 0, length, offset) < length) throw new Error("it is truncated");
     return bytes;
@@ -248,7 +252,8 @@ function readKeptRanges(path: string): readonly KeptRange[] {
     throw new Error("the table of its trimmed generation is damaged");
   let end = tableLength;
   return Array.from({ length: count }, (_, index) => {
-    const [offset, length] = [table.readUInt32LE(12 + 8 * index), table.readUInt32LE(16 + 8 * index)];
+    const offset = table.readUInt32LE(12 + 8 * index);
+    const length = table.readUInt32LE(16 + 8 * index);
     end += length;
     return { offset, length, storedAt: end - length };
   });
@@ -510,13 +515,15 @@ export class RepositoryReader {
       }));
     const changes = log ? await this.#changesAfter(entry, record, !snapshot && !beforeLoss) : [];
     const { through, exactThrough } = changes.at(-1)?.seen ?? record;
-    const [segments, live] = [[inPacks(record.segments, [0, record.through])], [record.live]];
+    const segments = [inPacks(record.segments, [0, record.through])];
+    const live = [record.live];
     const holders = new Map<string, StreamRecord>();
     for (const { object, heldBy, ...change } of changes) {
       const came = rangesIn(Buffer.from(change.came, "base64"))
         .map(([first, last]): Range => [Math.max(first, record.through + 1), Math.min(last, through)])
         .filter(([first, last]) => first <= last);
-      const [first, last] = [came[0]?.[0], came.at(-1)?.[1]];
+      const first = came[0]?.[0];
+      const last = came.at(-1)?.[1];
       if (first === undefined || last === undefined) continue;
       live.push(came);
       segments.push(change.segments.map((one) => ({ ...one, object, first: Math.max(one.first, first) })));
@@ -537,7 +544,8 @@ export class RepositoryReader {
   async *messages(stream: string, choice: Choice = {}): AsyncGenerator<Message> {
     const { segments, live, gone, isExact } = await this.#state(stream, choice);
     if (!isExact) this.#warn("the stream changed while it was stored, so some overwritten messages are printed too");
-    const [isLive, isGone] = [memberOf(live), memberOf(gone)];
+    const isLive = memberOf(live);
+    const isGone = memberOf(gone);
     for (const segment of segments) {
       for (const message of messagesIn(await this.piece(segment.object, segment))) {
         const { seq } = message;

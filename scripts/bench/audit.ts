@@ -24,7 +24,8 @@ const { values } = parseArgs({
     "server-version": { type: "string", default: "2.15" },
   },
 });
-const [rate, seconds] = [Number(values.rate), Number(values.seconds)];
+const rate = Number(values.rate);
+const seconds = Number(values.seconds);
 if (![rate, seconds].every((count) => Number.isSafeInteger(count) && count > 0)) {
   console.error("--rate and --seconds take whole numbers");
   process.exit(2);

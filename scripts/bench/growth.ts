@@ -66,7 +66,8 @@ async function measureBackups(title: string): Promise<void> {
     seen.pages.push(counts.list);
   }
   for (let index = 0; index < span / 2; index++) {
-    let [bytes, files] = [0, 0];
+    let bytes = 0;
+    let files = 0;
     const store = watchedStore(story.store, async (request, work) => {
       const result = await work();
       bytes += request.bytes?.length ?? 0;
@@ -98,7 +99,8 @@ async function fromDirectory({ address }: Store): Promise<Restored> {
 async function fromBucket(store: Store): Promise<Restored> {
   let requests = 0;
   const bucket = (store === single ? singleBucket : grownBucket)(() => sleep(latencyMs, requests++));
-  const [began, used] = [performance.now(), process.cpuUsage()];
+  const began = performance.now();
+  const used = process.cpuUsage();
   const repository = await story.open(bucket);
   await story.restore({}, { repository }, repository);
   const { user, system } = process.cpuUsage(used);
@@ -128,7 +130,8 @@ console.log(
 );
 
 await session.api.deleteStream(stream);
-const [singleBucket, grownBucket] = [await bucketOf(single), await bucketOf(story.store)];
+const singleBucket = await bucketOf(single);
+const grownBucket = await bucketOf(story.store);
 for (const [kind, restore] of [
   ["the command, from a directory", fromDirectory],
   [`the library, from a bucket with ${latencyMs} ms a request`, fromBucket],

@@ -31,7 +31,9 @@ const { values, positionals } = parseArgs({
   },
   allowPositionals: true,
 });
-const [messages, streams, rounds] = [Number(values.messages), Number(values.streams), Number(values.rounds)];
+const messages = Number(values.messages);
+const streams = Number(values.streams);
+const rounds = Number(values.rounds);
 const topologies = ([1, 3] as const).filter((count) => String(count) === (values.servers ?? String(count)));
 if (![messages, streams, rounds, topologies.length].every((count) => Number.isSafeInteger(count) && count > 0)) {
   console.error("--messages, --streams and --rounds take whole numbers, and --servers takes 1 or 3");
@@ -97,7 +99,8 @@ async function timed(program: string, home: string, url: string, words: readonly
 async function compare(scratch: string, released: string, servers: 1 | 3, load: Load, job: Job): Promise<void> {
   await using started = await (servers === 1 ? LocalServer : LocalCluster).start({ version: values["server-version"] });
   await using nc = await connect({ servers: started.url.split(",") });
-  const [first, directory] = [join(scratch, "first"), join(scratch, "backups")];
+  const first = join(scratch, "first");
+  const directory = join(scratch, "backups");
   await fill(nc, load, servers);
   await mkdir(first);
   const backUp = job.name === "directory" ? [["account", "backup", directory]] : [["init"], ["backup"]];

@@ -8,7 +8,8 @@ import { publishAll } from "../../test/support/publish.ts";
 const { values } = parseArgs({
   options: { days: { type: "string", default: "28" }, "each-day": { type: "string", default: "4" } },
 });
-const [days, eachDay] = [Number(values.days), Number(values["each-day"])];
+const days = Number(values.days);
+const eachDay = Number(values["each-day"]);
 const size = 16 * 1024;
 const mebibyte = 2 ** 20 / size;
 
@@ -57,7 +58,9 @@ console.log("| streams | MiB written without repacks | MiB of repacks | most in 
 for (const [name, workloads] of Object.entries(cases)) {
   await using erasure = await ErasureStory.start("2.15");
   const steps = await Array.fromAsync(workloads, (workload) => workload(erasure));
-  let [added, repacked, most] = [0, 0, 0];
+  let added = 0;
+  let repacked = 0;
+  let most = 0;
   for (let run = 0; run <= days * eachDay; run++) {
     const { snapshot, repack } = await erasure.backUp();
     [added, repacked, most] = [added + snapshot.addedBytes, repacked + repack.bytes, Math.max(most, repack.bytes)];

@@ -131,7 +131,8 @@ async function compare(title: string, fixed: number, run: (pass: Pass) => Promis
     const { count } = pass;
     const { cpu, reads, writes, peak } = await run(pass);
     alone ||= cpu;
-    const [ratio, net] = [cpu / alone, (cpu - count * fixed) / (alone - fixed)];
+    const ratio = cpu / alone;
+    const net = (cpu - count * fixed) / (alone - fixed);
     const verdict = ratio > goal ? `above ${goal}` : "";
     printRow(
       count,

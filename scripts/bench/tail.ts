@@ -34,13 +34,15 @@ const { values } = parseArgs({
   },
 });
 const sizes = values.megabytes.split(",").map(Number);
-const [backlog, rounds] = [Number(values.backlog), Number(values.rounds)];
+const backlog = Number(values.backlog);
+const rounds = Number(values.rounds);
 if (![...sizes, backlog, rounds].every((n) => Number.isSafeInteger(n) && n > 0) || Math.min(...sizes) <= backlog) {
   console.error("--megabytes, --backlog and --rounds take whole numbers above 0. Each size must exceed the backlog.");
   process.exit(2);
 }
 
-const [stream, consumer] = ["EVENTS", "work"];
+const stream = "EVENTS";
+const consumer = "work";
 const messageBytes = 500;
 const messagesIn = (megabytes: number): number => (megabytes * 1e6) / messageBytes;
 const duplicateWindowMs = 1_000;

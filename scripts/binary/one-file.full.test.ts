@@ -49,7 +49,8 @@ describe("the one file, with an empty environment", () => {
   after(() => rm(home, { recursive: true, force: true }));
 
   async function probed(...commands: readonly (readonly string[])[]): Promise<readonly string[]> {
-    const [script, NOTES] = [join(home, "probe.cjs"), join(home, "notes")];
+    const script = join(home, "probe.cjs");
+    const NOTES = join(home, "notes");
     await Promise.all([writeFile(script, probe), writeFile(NOTES, "")]);
     for (const args of commands) await bareCommand(link, home, { NODE_OPTIONS: `--require=${script}`, NOTES })(...args);
     return (await readFile(NOTES, "utf8")).trim().split("\n");

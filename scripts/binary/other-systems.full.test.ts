@@ -75,7 +75,8 @@ describe("the files for all systems", () => {
     assert.equal(program.readUInt32LE(lastSection + 16) + program.readUInt32LE(lastSection + 20), program.length);
   });
 
-  const [qemu, libraries] = [onPath("qemu-aarch64"), "/usr/aarch64-linux-gnu"];
+  const qemu = onPath("qemu-aarch64");
+  const libraries = "/usr/aarch64-linux-gnu";
   const skip = !(qemu && existsSync(join(libraries, "lib", "libatomic.so.1"))) && "qemu or its libraries are missing";
   it("run on linux-arm64, with a worker and the kernels", { skip }, async () => {
     const archive = join(root, "src", "formats", "testdata", "2.15.1", "MIXED.s2");

@@ -19,7 +19,8 @@ const roundUp = (value: number, step: number): number => Math.ceil(value / step)
 export function signMachO(program: Buffer, identifier: string): Buffer {
   if (program.readUInt32LE(0) !== 0xfeedfacf) throw new Error("this is not a 64-bit Mach-O program");
   const { segments, end } = readCommands(program);
-  const [text, linkEdit] = [segments.get("__TEXT"), segments.get("__LINKEDIT")];
+  const text = segments.get("__TEXT");
+  const linkEdit = segments.get("__LINKEDIT");
   if (text === undefined || linkEdit === undefined) throw new Error("the program lacks __TEXT or __LINKEDIT");
   if (program.subarray(end, end + signatureCommandBytes).some(Boolean)) {
     throw new Error("the program has no room for another load command");

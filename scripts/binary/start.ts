@@ -16,7 +16,8 @@ function requireOwn(name: string): unknown {
     throw Object.assign(new Error(`Cannot find module '${name}'`), { code: "MODULE_NOT_FOUND" });
   const known = clients.get(name);
   if (known) return known.exports;
-  const [module, filename] = [{ exports: {} }, `${directory}/${clientFile(name)}`];
+  const module = { exports: {} };
+  const filename = `${directory}/${clientFile(name)}`;
   clients.set(name, module);
   const parameters = ["module", "exports", "require", "__filename"];
   const load = compileFunction(readOwnFile(filename).toString("latin1"), parameters, { filename });

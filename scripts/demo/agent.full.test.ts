@@ -32,7 +32,8 @@ async function answers(address: string): Promise<boolean> {
 it("npm run demo -- agent lets a person cause accidents and undo them on its page, and leaves nothing behind", async () => {
   await inTemporaryDirectory(async (directory) => {
     await using demo = new RunningDemo({ TMPDIR: directory });
-    const [page, server] = [await demo.page, await demo.says(/nats:\S+/)];
+    const page = await demo.page;
+    const server = await demo.says(/nats:\S+/);
     await eventually(async () => {
       const { streams } = await demo.ask<OverviewDocument>("overview");
       assert.deepEqual(streams.map(({ stream }) => stream).sort(), ["KV_carts", "ORDERS", "PAYMENTS", "SENSORS"]);

@@ -108,7 +108,8 @@ try {
 
   step("4. Verify every message");
   const messages = [...(await readStream(nc, "ORDERS")).messages];
-  const [old, newer] = [messages.slice(0, before.messages.length), messages.slice(before.messages.length)];
+  const old = messages.slice(0, before.messages.length);
+  const newer = messages.slice(before.messages.length);
   if (!isDeepStrictEqual(old, [...before.messages])) throw new Error("the restored messages differ from the originals");
   const hashOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 32);
   const acknowledged = shop.sent.filter(({ seq }) => seq > 0).map(({ seq, text }) => [seq, hashOf(text)]);

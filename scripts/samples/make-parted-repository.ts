@@ -14,7 +14,8 @@ const { refusingStore } = await released("test/support/refusing-store.ts");
 const { openTestSession } = await released("test/support/open-test-session.ts");
 
 await using shared = await SharedRepository.start();
-const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+const prod = await shared.place("nats-0");
+const staging = await shared.place("nats-0");
 await write(prod.url, numbered("real", 20));
 await shared.backUp(prod);
 await write(staging.url, numbered("TEST", 5));

@@ -34,7 +34,8 @@ const { values } = parseArgs({
     verbose: { type: "boolean", default: false },
   },
 });
-const [seed, count] = [Number(values.seed), Number(values.count)];
+const seed = Number(values.seed);
+const count = Number(values.count);
 // An installation spends most of its time waiting for mirrors to reconnect.
 const parallel = Number(values.parallel ?? (values.installation === undefined ? 3 : 6));
 const numbers = values.only?.split(",").map(Number) ?? Array.from({ length: count }, (_, index) => index + 1);

@@ -85,7 +85,8 @@ async function playStories(): Promise<boolean> {
       outcome === true ? `ok     ${title}` : `FAILED ${title}\n${outcome.message.replace(/^/gm, "         ")}`,
     );
   });
-  let [well, played] = [0, 0];
+  let well = 0;
+  let played = 0;
   for (const [way, count] of counts) {
     console.log(`${way}: ${count.well} of ${count.played}`);
     [well, played] = [well + count.well, played + count.played];

@@ -39,12 +39,14 @@ function chosen<Name extends string>(flag: "job" | "source" | "servers", known: 
   return values[flag].split(",").map(pick);
 }
 
-const [every, parallel] = [Number(values.every), Number(values.parallel)];
+const every = Number(values.every);
+const parallel = Number(values.parallel);
 if (![every, parallel].every((count) => Number.isSafeInteger(count) && count > 0)) {
   refuse("--every and --parallel take whole numbers");
 }
 const [, from, dash, to] = /^(\d+)(-(\d*))?$/.exec(values.requests) ?? refuse("--requests takes 7, 7- or 7-20");
-const [firstRequest, lastRequest] = [Number(from), dash ? Number(to || Number.POSITIVE_INFINITY) : Number(from)];
+const firstRequest = Number(from);
+const lastRequest = dash ? Number(to || Number.POSITIVE_INFINITY) : Number(from);
 const versions = values["server-version"].split(",");
 const sizes = chosen("servers", ["1", "3"]).map((size) => (size === "1" ? 1 : 3));
 const sources = chosen("source", ["repository", "directory"]);
@@ -96,7 +98,9 @@ async function soak(choices: JobChoices): Promise<{ readonly finished: number; r
   const left = kills
     .filter(({ request }) => request >= firstRequest && request <= lastRequest)
     .filter((_, index) => index % every === 0);
-  let [finished, played, unreached] = [0, 0, 0];
+  let finished = 0;
+  let played = 0;
+  let unreached = 0;
   const playSome = async (): Promise<void> => {
     for (let kill = left.shift(); kill; kill = left.shift()) {
       try {
@@ -131,7 +135,8 @@ for (const choices of all) {
   const sum = counts.get(choices.size) ?? { finished: 0, played: 0 };
   counts.set(choices.size, { finished: sum.finished + finished, played: sum.played + played });
 }
-let [finished, played] = [0, 0];
+let finished = 0;
+let played = 0;
 for (const [size, count] of counts) {
   console.log(`${sizeText(size)}: ${count.finished} of ${count.played}`);
   [finished, played] = [finished + count.finished, played + count.played];

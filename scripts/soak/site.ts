@@ -28,7 +28,8 @@ const { values } = parseArgs({
     "server-version": { type: "string", default: "2.15" },
   },
 });
-const [accountCount, streamCount] = [Number(values.accounts), Number(values.streams)];
+const accountCount = Number(values.accounts);
+const streamCount = Number(values.streams);
 if (!(accountCount >= 3 && streamCount >= 4 && ["1", "3"].includes(values.servers))) {
   console.error("--accounts takes 3 or more, --streams 4 or more, and --servers 1 or 3");
   process.exit(2);
@@ -57,7 +58,8 @@ const copies = new Map<StreamPath, number>();
 const origins: StreamPath[] = [];
 
 async function fillAccount(index: number): Promise<void> {
-  const [own, before] = [`TENANT${index}`, `TENANT${index - 1}`];
+  const own = `TENANT${index}`;
+  const before = `TENANT${index - 1}`;
   const special = [
     async () => {
       origins.push(`${own}/S0`, `${own}/leaf/TILL`);

@@ -24,7 +24,8 @@ it("a test that passes only at its second try is flaky, and one that fails twice
 it("a stopped run knows its finished files, also after a torn line, and a complete one leaves nothing", (test) => {
   const directory = mkdtempSync(join(tmpdir(), "finished-"));
   test.after(() => rmSync(directory, { recursive: true }));
-  const [path, result] = [join(directory, "run"), { ...resultOf(["a"], []), flaky: [] }];
+  const path = join(directory, "run");
+  const result = { ...resultOf(["a"], []), flaky: [] };
   new FinishedFiles(path).add("one", result);
   appendFileSync(path, '["two",{"fi');
   new FinishedFiles(path).add("three", result);

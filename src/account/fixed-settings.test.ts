@@ -122,7 +122,8 @@ for (const version of isLong ? ["2.9", "2.10", "2.12", "2.14", "2.15"] : ["2.10"
         await createConsumer(nc, "S", { durable_name: name, ...live });
         const info = await jsRequest<ConsumerInfo>(nc, `CONSUMER.INFO.S.${name}`);
         const next = { durable_name: name, ack_policy: "explicit", ...wanted };
-        const [before, after] = [comparedConsumer(info.config, stream), comparedConsumer(next, stream)];
+        const before = comparedConsumer(info.config, stream);
+        const after = comparedConsumer(next, stream);
         const fixed = fixedConsumerFields(before, after, server, info);
         const request = { stream_name: "S", config: next };
         const answer = await isRefused(jsRequest(nc, `CONSUMER.DURABLE.CREATE.S.${name}`, request));

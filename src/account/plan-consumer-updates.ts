@@ -53,7 +53,8 @@ export function planConsumerUpdates(
       changes.push(`consumer "${name}" created${startNote(config, last)}`);
       continue;
     }
-    const [before, after] = [comparedConsumer(info.config, live.info.config), comparedConsumer(config, stream)];
+    const before = comparedConsumer(info.config, live.info.config);
+    const after = comparedConsumer(config, stream);
     const fields = differingFields(before, after);
     if (fields.length === 0) continue;
     updates.push({ name, action: "update", config });
@@ -114,11 +115,13 @@ function consumerLosses(info: ConsumerInfo, before: Fields, after: Fields): Upda
   if (gone.length > 0) {
     add(`the new filter no longer covers ${gone.join(", ")}, so messages that no other consumer needs will be deleted`);
   }
-  const [most = Number.POSITIVE_INFINITY, times = Number.POSITIVE_INFINITY] = [before.max_deliver, after.max_deliver];
+  const most = before.max_deliver ?? Number.POSITIVE_INFINITY;
+  const times = after.max_deliver ?? Number.POSITIVE_INFINITY;
   if (Number(times) < Number(most) && info.num_ack_pending > 0) {
     add(`unacknowledged messages that have reached the new max_deliver (${times}) will not be redelivered`);
   }
-  const [idle = Number.POSITIVE_INFINITY, now] = [before.inactive_threshold, after.inactive_threshold];
+  const idle = before.inactive_threshold ?? Number.POSITIVE_INFINITY;
+  const now = after.inactive_threshold;
   if (now !== undefined && Number(now) < Number(idle)) {
     add(
       `the server will delete the consumer and its position after ${Number(now) / 1e9} s of inactivity (inactive_threshold)`,

@@ -53,7 +53,8 @@ export function planUpdate(
   const { info } = live;
   const { config } = planned;
   const { version } = target;
-  const [before, after] = [comparedStream(info.config), comparedStream(config)];
+  const before = comparedStream(info.config);
+  const after = comparedStream(config);
   const fields = differingFields(before, after);
   const consumers = planConsumerUpdates(wanted.consumers, live, config, version);
   const refusals: Refusal[] = [];
@@ -141,7 +142,8 @@ function fixedFieldsRefusal(stream: string, fixed: readonly string[]): Refusal {
  */
 function lostPositions({ info, consumers }: LiveStream, config: StreamConfig, version: ServerVersion): UpdateLoss[] {
   const { config: before, cluster } = info;
-  const [had, gets] = [before.num_replicas ?? 1, config.num_replicas ?? 1];
+  const had = before.num_replicas ?? 1;
+  const gets = config.num_replicas ?? 1;
   const fields = differingFields(comparedStream(before), comparedStream(config));
   if (!cluster?.leader || isAtLeast(version, 2, 15)) return [];
   if (gets < had) {

@@ -43,7 +43,8 @@ export class AgentLedger {
 
   /** Before a probe. Another host may have watched until now, or have ended a loss. */
   async read(): Promise<Ledger> {
-    const [cluster, { repository }] = [this.#cluster, this.#context];
+    const cluster = this.#cluster;
+    const { repository } = this.#context;
     const hasLoss = this.#last.streams.some(({ loss }) => loss);
     if (!this.#isInFile) {
       if (hasLoss) {

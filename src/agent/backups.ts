@@ -149,7 +149,8 @@ export class Backups {
 
   async #run(due: readonly AgentAccount[], beside: Beside | undefined): Promise<boolean> {
     const { repository, settings, view, tool, signal, clock } = this.#context;
-    const [began, since] = [view.now.toISOString(), clock.monotonic()];
+    const began = view.now.toISOString();
+    const since = clock.monotonic();
     const site = settings.site?.allAccounts ? this.#site : undefined;
     const accounts = site ? await site.begin(due) : due;
     if (!site) await this.#findLeftOut();

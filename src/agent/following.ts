@@ -90,7 +90,8 @@ export class Following {
 
   #readTargets(): void {
     const targets = targetsOf(this.#context);
-    const [isCovered, targetOf] = [coverage(targets), targetFinder({ ...targets, accounts: [] })];
+    const isCovered = coverage(targets);
+    const targetOf = targetFinder({ ...targets, accounts: [] });
     this.#isWanted = (stream) => isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs;
     this.#expectPurges.splice(0, Number.POSITIVE_INFINITY, ...(targets.expectPurges ?? []));
   }

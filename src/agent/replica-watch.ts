@@ -85,7 +85,8 @@ export class ReplicaWatch {
 
   async #run(): Promise<boolean> {
     const { settings, repository, view, report, signal, clock } = this.#context;
-    const [isScheduled, before] = [this.#isScheduled, this.#stored];
+    const isScheduled = this.#isScheduled;
+    const before = this.#stored;
     const startedAt = clock.monotonic();
     await using session = await openCluster({ signal, clock }, agentLogins(settings), { purpose: "backup" });
     const observers = observersOf(session);

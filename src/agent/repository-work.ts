@@ -72,7 +72,8 @@ export class RepositoryWork {
     const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
     const accounts = this.#context.accounts.all.map(({ label, name }) => ({ label, name }));
     const allAccounts = settings.site?.allAccounts || undefined;
-    const [named, { site, streams }] = [targetsOf(this.#context), view.facts];
+    const named = targetsOf(this.#context);
+    const { site, streams } = view.facts;
     // These are known before the first backup has opened them, and include accounts whose streams are all gone.
     const all = new Set(
       allAccounts ? [...(site ? coveredAccounts(site, named) : []), ...storedAccounts(site, streams)] : [],
@@ -106,7 +107,8 @@ export class RepositoryWork {
 
   /** Begins what is due. `onVerifying` is called when a verification begins. */
   begin(due: DueWork, onVerifying: () => void): void {
-    const [jobs, signal] = [this.#jobs, this.#context.signal];
+    const jobs = this.#jobs;
+    const signal = this.#context.signal;
     void this.#size.refresh();
     if (jobs.mayReadMuch && due.retention) {
       jobs.begin({ job: "retention", signal, onEnd: () => this.#size.invalidate() }, () =>

@@ -20,7 +20,8 @@ it("tells a restore once, also if it comes back into view, and none that a backu
   const lines: string[] = [];
   const news = new RestoreLogger((_kind, text) => void lines.push(text));
   const streams = [{ account: "APP", stream: "NEW", takenAt: timeAt(2), vanishedAt: null } as StreamEntry];
-  const [old, fresh] = [restoreOf("OLD", 1), restoreOf("NEW", 3)];
+  const old = restoreOf("OLD", 1);
+  const fresh = restoreOf("NEW", 3);
   for (const restores of [[restoreOf("COPY", 3)], [fresh], [], [old, fresh]])
     news.tell({ ...noFacts, streams, restores });
   assert.deepEqual(

@@ -68,7 +68,8 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   const report: Report = (kind, said, given, details) => {
     if (kind === "trouble" || kind === "backup-failed" || details?.failed)
       noteFailure?.({ text: said, hint: given || "Check the agent's log." });
-    const [text, hint] = [inText(said), given && withWhereabouts(inText(given), whereaboutsOf(noFacts, null))];
+    const text = inText(said);
+    const hint = given && withWhereabouts(inText(given), whereaboutsOf(noFacts, null));
     onEvent?.({
       kind,
       at: new Date(clock.now()).toISOString(),

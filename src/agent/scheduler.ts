@@ -163,7 +163,9 @@ export class Scheduler implements AgentWork {
 
   async #tick(): Promise<void> {
     const { settings, view, accounts, repository } = this.#context;
-    const [jobs, signal, post] = [this.#jobs, this.#context.signal, this.#post];
+    const jobs = this.#jobs;
+    const signal = this.#context.signal;
+    const post = this.#post;
     await jobs.readWhatIsDue();
     const stored = view.facts.newest.targets?.content.accounts;
     for (const one of accounts.all) one.name ??= stored?.find(({ label }) => label === one.label)?.name ?? null;

@@ -77,7 +77,8 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
   }
 
   get surveyed(): RoundSite["surveyed"] {
-    const [access, survey] = [this.#access, this.#survey];
+    const access = this.#access;
+    const survey = this.#survey;
     return access && survey && !this.#failure ? { access, survey } : undefined;
   }
 

@@ -20,7 +20,8 @@ const allAccounts = ["all accounts: true", "signing keys: nkeys"];
 async function startSite(choices: SiteChoices) {
   const stack = new AsyncDisposableStack();
   const site = stack.use(await TestSite.start({ version: "2.15", ...choices }));
-  const [repository, file] = [join(site.directory, "repository"), join(site.directory, "relight.yaml")];
+  const repository = join(site.directory, "repository");
+  const file = join(site.directory, "relight.yaml");
   const relight = (...args: string[]) => runRelight(site.directory, args);
   await relight("init", "-r", repository, "--no-encryption");
   const usual = [`server: ${site.url}`, "system creds: sys.creds", "repository: repository", "listen: 0"];

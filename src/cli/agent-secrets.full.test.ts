@@ -35,7 +35,8 @@ describe("a marked secret in every place that takes one", () => {
     });
     await using hooks = await startHooks();
     hooks.status = 403;
-    const [nats, web] = [new URL(server.url).host, new URL(hooks.url).host];
+    const nats = new URL(server.url).host;
+    const web = new URL(hooks.url).host;
     await inTemporaryDirectory(async (home) => {
       await Repository.init(new DiskStore(join(home, "locked")), { password: "right" });
       writeFileSync(join(home, "secret"), `alice:${mark}\n${mark}`);

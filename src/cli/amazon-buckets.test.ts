@@ -253,7 +253,8 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       Object.assign(story.variables, { no_proxy: "", NO_PROXY: "", http_proxy: proxy.url, RELIGHT_PASSWORD: "secret" });
       assert.match((await story.run(14, "init")).stderr, /--s3-addressing .* to virtual/);
       assert.match((await story.run(14, "init --s3-addressing virtual")).stderr, /--s3-encryption/);
-      const [copy, flags] = [`s3://${s3.bucket}/copy`, "--s3-addressing virtual --s3-encryption AES256"];
+      const copy = `s3://${s3.bucket}/copy`;
+      const flags = "--s3-addressing virtual --s3-encryption AES256";
       await story.run(0, `setup --yes ${flags} --copy-to ${copy} --agent-config ./own/relight.yaml`);
       const file = readFileSync(story.server.path("own/relight.yaml"), "utf8");
       for (const key of [/s3_addressing: virtual/g, /s3_encryption: AES256/g]) assert.equal(file.match(key)?.length, 2);

@@ -78,7 +78,8 @@ it("reads and writes no stream where an auth callout has put the user, unless th
 it("takes a given user before one that it issues, unless that user lacks permissions", async () => {
   await using site = await TestSite.start({ accounts: ["SHOP", "BILLING"] });
   for (const path of ["SHOP/S", "BILLING/S"] as const) await addStream(site, path, 1);
-  const [able, app] = [await addUser(site, "SHOP", "able"), await addUser(site, "BILLING", "app", { deny: ["$JS.>"] })];
+  const able = await addUser(site, "SHOP", "able");
+  const app = await addUser(site, "BILLING", "app", { deny: ["$JS.>"] });
   const readers = new Set<string>();
   const shop = await site.connect("SHOP");
   shop.subscribe("$JS.EVENT.ADVISORY.API", {

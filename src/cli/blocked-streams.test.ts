@@ -42,10 +42,8 @@ async function beginMerge(story: RepositoryStory): Promise<AsyncDisposable & { k
 it("every command names a stream that a killed restore has left blocked, and none blames one that is alive", async () => {
   await using story = await startStory();
   const { directory, server } = story.server;
-  const [connection, repository] = [
-    ["--server", server.url],
-    ["-r", story.server.path("repository")],
-  ];
+  const connection = ["--server", server.url];
+  const repository = ["-r", story.server.path("repository")];
   const relight = async (code: number, ...args: readonly string[]): Promise<string> => {
     const run = await runRelight(directory, args);
     assert.equal(run.code, code, `${args.join(" ")}\n${run.stdout}${run.stderr}`);

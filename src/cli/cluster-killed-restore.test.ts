@@ -33,7 +33,8 @@ describe("a restore to a cluster that is killed in the middle of a stream", { co
       const again = await runRelight(target.directory, [...restore, "-s", `127.0.0.1:${port}`]);
       assert.equal(again.code, 0, again.stderr);
       assert.match(again.stdout, /"A" \(already restored\)/);
-      const [original, restored] = [await readStream(story.server.nc, "B"), await readStream(connection, "B")];
+      const original = await readStream(story.server.nc, "B");
+      const restored = await readStream(connection, "B");
       assert.deepEqual(restored.messages, original.messages);
     });
   }

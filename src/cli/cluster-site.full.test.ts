@@ -51,7 +51,8 @@ async function addOnN3(site: TestSite, path: StreamPath, messages: number, more 
 
 async function payloadsOf(site: TestSite, path: StreamPath): Promise<readonly string[]> {
   const [account = "", name] = path.split("/");
-  const [nc, { state }] = [await site.connect(account), await infoOf(site, path)];
+  const nc = await site.connect(account);
+  const { state } = await infoOf(site, path);
   const payloads: string[] = [];
   for (let seq = state.first_seq; payloads.length < state.messages; seq++) {
     const { message } = await jsRequest<{ message: { seq: number; data: string } }>(nc, `STREAM.MSG.GET.${name}`, {

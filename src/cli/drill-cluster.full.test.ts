@@ -89,7 +89,8 @@ describe("relight drill cluster", () => {
         [version, ["n1", "n2", "n3"], ""],
       );
       // The comparison reads only the leader, so it would pass if the emptied server had got nothing back.
-      const [emptied, other] = [report.killed, report.killed === "n1" ? "n2" : "n1"];
+      const emptied = report.killed;
+      const other = report.killed === "n1" ? "n2" : "n1";
       const bytesOn = (server: string): number => {
         const blocks = join(report.directory, "stores", server, "jetstream/APP/streams/CARTS/msgs");
         const names = readdirSync(blocks).filter((name) => name.endsWith(".blk"));

@@ -38,7 +38,8 @@ describe("a stream that failed to load on a leaf node without the system account
           await publishAll(atLeaf.api.connection, [{ subject: name, payload: "old" }]);
         }
       }
-      const [hubContext, leafContext] = [join(home, "hub.json"), join(home, "edge.json")];
+      const hubContext = join(home, "hub.json");
+      const leafContext = join(home, "edge.json");
       await writeFile(hubContext, JSON.stringify({ url: hub.url, user: "app", password: "app" }));
       await writeFile(leafContext, JSON.stringify({ url: leaf.url, user: "app", password: "app" }));
       const relight = async (code: number, ...args: string[]): Promise<string> => {

@@ -48,7 +48,8 @@ class BusyQueue {
   }
 
   async work(signal: AbortSignal): Promise<void> {
-    const [subject, request] = [`$JS.API.CONSUMER.MSG.NEXT.${this.name}.worker`, '{"batch":1,"expires":500000000}'];
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.name}.worker`;
+    const request = '{"batch":1,"expires":500000000}';
     while (!signal.aborted) {
       const job = await this.#nc.request(subject, request, { timeout: 2_000, noMux: true }).catch(() => undefined);
       if (!job?.reply || this.isPublishing) await sleep(80);

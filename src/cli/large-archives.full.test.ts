@@ -24,7 +24,8 @@ const source = (path: string): string => fileURLToPath(new URL(path, import.meta
 const heapLimit = 48;
 
 function* messages(): Generator<Message> {
-  const [headers, payload] = [new Uint8Array(), new Uint8Array(8)];
+  const headers = new Uint8Array();
+  const payload = new Uint8Array(8);
   for (let sequence = 1; sequence <= keys; sequence++) {
     yield { sequence, time: start + BigInt(sequence), subject: `$KV.large.key${sequence}`, headers, payload };
   }

@@ -88,7 +88,9 @@ it("prints no JWT and no seed of a user", async (test) => {
   const site = await TestSite.start({ accounts: ["SHOP"] });
   test.after(() => site.stop());
   const { creds } = site.account("SHOP");
-  const [jwt = "", seed = "", file] = [findJwt(creds), findSeed(creds), join(site.directory, "user.creds")];
+  const jwt = findJwt(creds) ?? "";
+  const seed = findSeed(creds) ?? "";
+  const file = join(site.directory, "user.creds");
   writeFileSync(file, creds, { mode: 0o600 });
   await addStream({ server: site.url, creds: file });
   await assertKept(

@@ -73,7 +73,8 @@ for (const [version, quorum, regions] of [
       stack.defer(() => connection.close());
       return connection;
     };
-    const [app, bank] = [await open(east, "app"), await open(east, "bank")];
+    const app = await open(east, "app");
+    const bank = await open(east, "bank");
     await createStream(app, "ORDERS", {}, "decoy");
     await createStream(await open(west[0], "bank"), "ORDERS", { num_replicas: 2 }, "bank");
     await createStream(app, "PLACED", { placement: { cluster: "west" } }, "placed");

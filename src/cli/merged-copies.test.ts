@@ -44,7 +44,8 @@ describe("an origin and its copies that were all created again", { concurrency: 
         await site.publish("ORDERS.a", payloads);
         for (const name of Object.keys(streams)) await site.holds(name, payloads);
       };
-      const [old, fresh] = [numbered("old", 20), numbered("new", 15)];
+      const old = numbered("old", 20);
+      const fresh = numbered("new", 15);
       const directory = join(site.home, "all");
       await fill(old);
       await site.backUp();

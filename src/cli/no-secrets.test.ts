@@ -42,7 +42,8 @@ it("says that expected a path, and does not repeat what it was given", async () 
   assertHidden(await run(...check, "--all-accounts", "--system-creds", site.systemCreds, "--signing-keys", seed));
   assertHidden(await run("init", "-r", join(site.directory, "new"), "--password-file", creds));
   assertHidden(await startRelight(site.directory, check, undefined, { NATS_CREDS: creds }).ended);
-  const [context, file] = [join(site.directory, "context.json"), join(site.directory, "relight.yaml")];
+  const context = join(site.directory, "context.json");
+  const file = join(site.directory, "relight.yaml");
   await writeFile(context, JSON.stringify({ creds }));
   assertHidden(await run(...check, "--context", context));
   await writeFile(file, `server: ${site.url}\nrepository: repository\ncreds: ${JSON.stringify(creds)}`);

@@ -26,7 +26,8 @@ async function failedLogins({ servers }: TestSite): Promise<number> {
 it("goes on with the other accounts of a cluster that deletes, expires and revokes some", async (t) => {
   await using site = await TestSite.start({ size: 3, accounts: ["GOOD", "DELETED", "EXPIRED", "REVOKED"] });
   for (const { name } of site.accounts) await addStream(site, `${name}/S`, 3);
-  const [relight, ofAgent] = [await commandsIn(site), await commandsIn(site, "agent")];
+  const relight = await commandsIn(site);
+  const ofAgent = await commandsIn(site, "agent");
   await using stack = new AsyncDisposableStack();
   const follow = ["backup", "--follow", ...site.flags, "-r", join(site.directory, "repository")];
   const follower = startRelight(site.directory, follow);
@@ -103,7 +104,8 @@ it("restores an account after a total loss, through the callout of another one",
       { name: "SHOP", key: "none" },
     ],
   });
-  const [auth, shop] = [site.account("AUTH"), site.account("SHOP")];
+  const auth = site.account("AUTH");
+  const shop = site.account("SHOP");
   await addStream(site, "SHOP/S", 2);
   const authorization = { auth_users: [claimsOf(findJwt(auth.creds) ?? "").sub], allowed_accounts: [shop.key] };
   await site.updateAccount("AUTH", { claims: { authorization } });

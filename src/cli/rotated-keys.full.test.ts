@@ -14,7 +14,8 @@ describe("a rotation of keys beside running backups", () => {
     it(`leaves the ${kind} nothing that the old keys can read`, async () => {
       await using story = await StoryServer.start("2.15");
       await story.fill("ORDERS", 1);
-      const [address, file] = [story.path("repository"), story.path("password")];
+      const address = story.path("repository");
+      const file = story.path("password");
       const store = new DiskStore(address);
       const flags = ["-r", address, "--password-file", file];
       const run = async (...args: readonly string[]): Promise<void> => {
@@ -47,7 +48,8 @@ describe("a rotation of keys beside running backups", () => {
       await assert.rejects(thief.log.changesIn(await nextObject()), { code: "WRONG_KEY" });
 
       const second = await Repository.open(store, { password: "old" });
-      const [before, next] = [story.path("before"), story.path("next")];
+      const before = story.path("before");
+      const next = story.path("next");
       writeFileSync(before, "old");
       writeFileSync(next, "new");
       writeFileSync(file, "new");

@@ -74,7 +74,8 @@ export async function listAccidents(
     return { account, streams, consumers: named, unchecked: uncheckedNames, unverifiedQueues, present: [] };
   });
   const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
-  const [streams, consumers] = [done.flatMap((one) => one.streams), done.flatMap((one) => one.consumers)];
+  const streams = done.flatMap((one) => one.streams);
+  const consumers = done.flatMap((one) => one.consumers);
   const unchecked = done.flatMap((one) => one.unchecked);
   const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
   const lostElsewhere = "survey" in source ? [] : await findLostElsewhere(repository, done[0]?.account);

@@ -17,7 +17,8 @@ describe("relight setup", () => {
   it("warns on a new host that the settings of the earlier agent are not in the new file", async () => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ORDERS", 1);
-    const [repository, passwordFile] = [story.path("backups"), story.path("password")];
+    const repository = story.path("backups");
+    const passwordFile = story.path("password");
     writeFileSync(passwordFile, "secret");
     const place = ["-r", repository, "--password-file", passwordFile];
     assert.equal((await runRelight(story.directory, ["init", ...place])).code, 0);
@@ -142,7 +143,8 @@ describe("relight setup", () => {
     for (const stream of ["SHOP/ORDERS", "BANK/ENTRIES", "TEST/JUNK"] as const) await addStream(site, stream, 5);
     const at = (name: string): string => join(site.directory, "home", name);
     const json = checkedJson(at(""), () => "repository");
-    const [file, copy] = [at("elsewhere/agent.yaml"), at("offsite")];
+    const file = at("elsewhere/agent.yaml");
+    const copy = at("offsite");
     const setup = ["setup", "--yes", "--agent-config", file, "-s", site.url, "-r", at("backups"), "--copy-to", copy];
     const accounts = ["--all-accounts", "--system-creds", site.systemCreds, "--signing-keys", site.signingKeys];
     const receivers = [

@@ -56,7 +56,8 @@ describe("an address that looks remote", () => {
 describe("a password", () => {
   it("is what a person sees in its file, which nobody else should read", () =>
     inTemporaryDirectory(async (home) => {
-      const [file, place] = [join(home, "password"), join(home, "backups")];
+      const file = join(home, "password");
+      const place = join(home, "backups");
       writeFileSync(file, "\ufeffcorrect horse \r\n\r\n");
       chmodSync(file, 0o644);
       const { stderr } = await runRelight(home, ["init", "-r", place, "--password-file", file]);

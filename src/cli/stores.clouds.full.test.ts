@@ -96,7 +96,9 @@ describe("repositories in several clouds", () => {
     await using story = await ordersStory();
     const { server } = story;
     const run = (...args: readonly string[]): Promise<RelightRun> => relight(server.directory, args);
-    const [google, byHand, byAgent] = [await gcs.makeBucket(), await azurite.makeBucket(), await azurite.makeBucket()];
+    const google = await gcs.makeBucket();
+    const byHand = await azurite.makeBucket();
+    const byAgent = await azurite.makeBucket();
     gcs.use();
     azurite.use();
     for (const address of [google, byHand, byAgent]) await run("init", "-r", address, "--no-encryption");

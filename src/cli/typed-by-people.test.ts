@@ -55,7 +55,8 @@ describe("what people type", () => {
   });
 
   it("a copy of a store is called so by both restores", async () => {
-    const [copy, out] = [story.server.path("copy"), story.server.path("out")];
+    const copy = story.server.path("copy");
+    const out = story.server.path("out");
     cpSync(story.server.server.storeDirectory, copy, { recursive: true });
     for (const kind of ["stream", "account"]) {
       const { stderr } = await run(kind, "restore", copy, "--if-exists", "skip");

@@ -117,7 +117,8 @@ describe("relight undo of buckets and object stores", () => {
     widens,
     async () => {
       const { run, nc } = await begin("admin");
-      const [kv, store] = [await RawBucket.create(nc, "conf"), await RawObjectStore.create(nc, "files")];
+      const kv = await RawBucket.create(nc, "conf");
+      const store = await RawObjectStore.create(nc, "files");
       await createStream(nc, { name: "KV_plain", subjects: ["plain"] });
       await kv.publish("plain", "old");
       await kv.putAll({ a: "old", b: "old" });

@@ -104,7 +104,8 @@ describe("relight undo", () => {
 
   it("MG-09: finishes a merge from a directory that was killed after the deletion", widens, async () => {
     const { scene, texts } = await purged("FROMDIR");
-    const [directory, server] = [story.server.path("backups/FROMDIR"), flags.slice(2)];
+    const directory = story.server.path("backups/FROMDIR");
+    const server = flags.slice(2);
     assert.equal((await run("stream", "backup", "FROMDIR", directory, ...server)).code, 0);
     await purgeStream(scene.nc, "FROMDIR");
     texts.push(...(await scene.publish(4)));

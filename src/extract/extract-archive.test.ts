@@ -84,7 +84,8 @@ describe("a stream that is extracted into the store of a stopped server", () => 
   let orders: Orders;
   before(async () => {
     const directory = await mkdtemp(join(tmpdir(), "relight-extract-"));
-    const [v1, v2] = [join(directory, "v1"), join(directory, "v2")];
+    const v1 = join(directory, "v1");
+    const v2 = join(directory, "v2");
     const contents = await Promise.all([backUp("2.10", v1), backUp("2.15", v2)]);
     orders = {
       directory,

@@ -19,7 +19,8 @@ async function observe(path: string, account: string): Promise<StoreState> {
   const accounts = (await namesIn(jetstream)) ?? [];
   const streams = join(jetstream, account, streamsDirectory);
   const found: StoreStream[] = [];
-  let [encrypted, indexed] = [false, false];
+  let encrypted = false;
+  let indexed = false;
   for (const name of (await namesIn(streams)) ?? []) {
     encrypted ||= ((await namesIn(join(streams, name))) ?? []).includes("meta.key");
     indexed ||= ((await namesIn(join(streams, name, "msgs"))) ?? []).includes("index.db");

@@ -20,7 +20,8 @@ export interface Outline {
 export function changedRuns<After extends Run>(before: readonly Run[], after: readonly After[]): readonly After[] {
   const comparer = new StreamComparer(["before", "after"]);
   for (const [side, runs] of Object.entries({ before, after })) {
-    const [starts, names] = [runs.map(({ first }) => first), runs.map(({ name }) => name)];
+    const starts = runs.map(({ first }) => first);
+    const names = runs.map(({ name }) => name);
     comparer.add(side, starts, names, Number.MAX_SAFE_INTEGER);
   }
   const [{ missing, unlike }] = comparer.findings() as [CopyFindings];

@@ -41,7 +41,8 @@ export function copyOfBatch({ kernels, rows, count }: EntryBatch): CopiedBatch {
     end += length;
     return end - length;
   });
-  const [sequence, timestamp] = [rows.sequence.slice(0, count), rows.timestamp.slice(0, count)];
+  const sequence = rows.sequence.slice(0, count);
+  const timestamp = rows.timestamp.slice(0, count);
   return { kernels: { bytes }, rows: { offset, nameLength, headerLength, payloadLength, sequence, timestamp }, count };
 }
 
@@ -101,7 +102,9 @@ export class MessageBatches {
 
   add({ sequence, time, subject, headers, payload }: Message): void {
     const name = subjectBytes(subject);
-    const [nameLength, headerLength, payloadLength] = [name.length, headers.length, payload.length];
+    const nameLength = name.length;
+    const headerLength = headers.length;
+    const payloadLength = payload.length;
     const at = this.#staged.place(nameLength + headerLength + payloadLength);
     const { bytes } = this.#kernels;
     bytes.set(name, at);

@@ -137,8 +137,10 @@ describe("SequenceRanges", () => {
   it("agrees with a plain set in every operation", () => {
     fc.assert(
       fc.property(sets, sets, fc.nat(125), (a, b, limit) => {
-        const [left, right] = [rangesOf(a), rangesOf(b)];
-        const [setA, setB] = [new Set(a), new Set(b)];
+        const left = rangesOf(a);
+        const right = rangesOf(b);
+        const setA = new Set(a);
+        const setB = new Set(b);
         assert.deepEqual(listOf(left), a);
         assert.equal(left.count, a.length);
         assert.equal(left.has(limit), setA.has(limit));

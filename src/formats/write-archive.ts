@@ -70,7 +70,10 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
     .map(({ name, config: own, state }) => describeConsumer(name, own, state));
   v2?.begin([longestStateDescription, ...longest]);
   const batches = new MessageBatches(kernels, (batch) => (v1 ?? v2)?.messages(batch));
-  let [messages, bytes, first, last] = [0, 0, 0, 0];
+  let messages = 0;
+  let bytes = 0;
+  let first = 0;
+  let last = 0;
   let [firstTime, lastTime]: (bigint | undefined)[] = [];
   for await (const message of content.messages) {
     if (!(Number.isSafeInteger(message.sequence) && message.sequence > last)) {

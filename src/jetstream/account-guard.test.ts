@@ -12,7 +12,8 @@ import { logIn } from "./accounts/log-in.ts";
 import { resolveConnectionSettings } from "./connection/resolve-connection-settings.ts";
 
 const silenced = { pub: { deny: ["$SYS.>"] } };
-const [inShop, amongGuests] = [{ account: "SHOP" }, { account: "GUESTS" }];
+const inShop = { account: "SHOP" };
+const amongGuests = { account: "GUESTS" };
 
 for (const version of testedVersions(["2.10"], "2.11", "2.15")) {
   describe(`a user that the callout of a configuration file places, on ${version}`, () => {

@@ -182,7 +182,8 @@ export class AuditSubscription {
   }
 
   #unsubscribe(): void {
-    const [shared, dedicated] = [this.#shared, this.#dedicated];
+    const shared = this.#shared;
+    const dedicated = this.#dedicated;
     this.#shared = undefined;
     this.#dedicated = undefined;
     this.#ping = undefined;

@@ -33,7 +33,8 @@ export function compareSettings(
     if (!was || !is) return [`consumer "${name}" ${was ? "removed" : "added"}`];
     const fields = differingFields(comparedConsumer(was.config, a.config), comparedConsumer(is.config, b.config));
     const changes = describeFields(fields, was.config, is.config);
-    const [from, to] = [was.ack_floor.stream_seq, is.ack_floor.stream_seq];
+    const from = was.ack_floor.stream_seq;
+    const to = is.ack_floor.stream_seq;
     if (isReported(from, to)) changes.push(`ack floor ${from} → ${to}`);
     return changes.length === 0 ? [] : [`consumer "${name}": ${changes.join("; ")}`];
   });

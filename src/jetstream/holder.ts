@@ -39,7 +39,9 @@ export interface Holder {
 export function holderOf(seen: Pick<StreamInfo, "config"> | "silent" | "stub" | undefined): Holder {
   if (typeof seen !== "object") return { kind: seen ?? "nobody", hasOnlyBackup: false };
   const { config } = seen;
-  const [stage, mark, leftover] = [asideStage(config), creationMark(config), restoreLeftover(config)];
+  const stage = asideStage(config);
+  const mark = creationMark(config);
+  const leftover = restoreLeftover(config);
   const marks = { stage, mark, hasOnlyBackup: stage === "restored" && !config.sources?.length };
   if (leftover) return { ...marks, leftover, kind: leftover.kind === "origin" ? "temporary" : "incomplete" };
   if (mark !== undefined) return { ...marks, kind: "creating" };

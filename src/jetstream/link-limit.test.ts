@@ -78,7 +78,8 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
     });
 
     it("trusts max_msg_size only where there is no snapshot", async () => {
-      const [queue, sizes] = [{ retention: "workqueue", max_msg_size: 40_000 } as const, [30_000, 30_000]];
+      const queue = { retention: "workqueue", max_msg_size: 40_000 } as const;
+      const sizes = [30_000, 30_000];
       await assert.rejects(sizesOf(await streamOf({ ...queue, name: "FILE" }, sizes)), tooLarge);
       const read = sizesOf(await streamOf({ ...queue, name: "MEMORY", storage: "memory" }, sizes));
       if (version === "2.15") await assert.rejects(read, tooLarge);

@@ -84,7 +84,8 @@ describe("the lock of restores", () => {
   });
 
   it("SH-14: gives no two processes the turn at once", async () => {
-    let [holders, most] = [0, 0];
+    let holders = 0;
+    let most = 0;
     const takeTurns = async (): Promise<void> => {
       using lock = new StreamLock({}, await process());
       for (let round = 0; round < 15; round++) {

@@ -33,7 +33,8 @@ describe("a moment inside an atomic batch", () => {
         headers: [...place(open + 1), ["Nats-Batch-Commit", hasMarker ? "eob" : "1"]],
       });
       const { messages } = await readStream(nc, "S", { hashOnly: false });
-      const [first, last] = [messages.at(3), messages.at(size + 2)];
+      const first = messages.at(3);
+      const last = messages.at(size + 2);
       assert.deepEqual(headerValues(headerFields(last.headers ?? assert.fail()), "Nats-Batch-Commit"), ["1"]);
       const at = new Date(Number(first.time / 1_000_000n) + 1);
       assert.ok(BigInt(at.getTime()) * 1_000_000n < last.time, "the batch was stored within one millisecond");

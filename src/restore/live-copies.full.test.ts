@@ -3,7 +3,9 @@ import { describe, it } from "node:test";
 import { CopiedOrders, numbered } from "../../test/support/copied-orders.ts";
 import { eventually } from "../../test/support/eventually.ts";
 
-const [old, lost, fresh] = [numbered("old", 20), numbered("lost", 10), numbered("new", 15)];
+const old = numbered("old", 20);
+const lost = numbered("lost", 10);
+const fresh = numbered("new", 15);
 
 for (const version of ["2.10", "2.14", "2.15"]) {
   describe(`copies of a restored stream on ${version}`, { concurrency: true }, () => {

@@ -9,7 +9,9 @@ import { RelightError } from "../errors.ts";
 import { withoutSources } from "../jetstream/copies/detach-sources.ts";
 import { directorySources } from "../source/directory-source.ts";
 
-const [old, lost, fresh] = [numbered("old", 20), numbered("lost", 10), numbered("new", 15)];
+const old = numbered("old", 20);
+const lost = numbered("lost", 10);
+const fresh = numbered("new", 15);
 
 describe("a restore into a running system", () => {
   let site: CopiedOrders;

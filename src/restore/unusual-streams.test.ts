@@ -105,7 +105,8 @@ describe("a stream that the server would refuse as it was backed up", () => {
 
   for (const [title, { from = "2.14", to, stream, consumers, update, pending, says }] of Object.entries(cases)) {
     it(`is restored with ${title}`, [from, to].includes("2.9") ? needs29 : {}, async (test) => {
-      const [source, target] = [sessions.get(from) ?? assert.fail(), sessions.get(to) ?? assert.fail()];
+      const source = sessions.get(from) ?? assert.fail();
+      const target = sessions.get(to) ?? assert.fail();
       test.after(() => Promise.allSettled([source, target].map(({ api }) => api.deleteStream("S"))));
       const config = { name: "S", subjects: ["s.>"], ...stream };
       await source.api.createStream(config);

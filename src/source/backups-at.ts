@@ -46,7 +46,8 @@ export async function backupsAt(repository: Repository, at: Date, withSafety: bo
     entry.vanishedAt !== null && entry.vanishedAt > moment ? { ...entry, vanishedAt: null } : entry;
   const keys = new Set([...earlier.keys(), ...later.keys()]);
   const states = [...keys].flatMap((key): readonly (readonly [string, StreamState])[] => {
-    const [entry, next] = [earlier.get(key), later.get(key)];
+    const entry = earlier.get(key);
+    const next = later.get(key);
     // The time of a backup means all of it, although the server's clock may be ahead of the store's.
     if (entry?.takenAt === moment) return [[key, { entry: asOfThen(entry) }]];
     if (entry) return [[key, { entry: asOfThen(entry), next, until: at }]];

@@ -96,7 +96,8 @@ describe("the base of a moment", { concurrency: true }, () => {
     const repository = { readRecord: async (record: unknown) => record } as Repository;
     const backupsAt = async (until: Date): Promise<Map<string, StreamState>> => {
       const index = entries.findLastIndex(({ takenAt }) => takenAt <= until.toISOString());
-      const [entry, next] = [entries[index], entries[index + 1]];
+      const entry = entries[index];
+      const next = entries[index + 1];
       return new Map(entry && [["A/S", entry.takenAt === until.toISOString() ? { entry } : { entry, next, until }]]);
     };
     const baseAt = async (ms: number): Promise<string | undefined> =>

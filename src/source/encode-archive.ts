@@ -110,7 +110,8 @@ class PieceQueue {
 
   /** Yields all that was written. */
   *take(): Generator<Uint8Array> {
-    const [open, filled] = [this.#open, this.#filled];
+    const open = this.#open;
+    const filled = this.#filled;
     if (this.#full.length === 0 && !open) return;
     [this.#open, this.#filled] = [undefined, 0];
     for (const piece of this.#full.splice(0)) yield* this.#hand(piece, piece);

@@ -155,7 +155,8 @@ describe("reading snapshots with expired backups", () => {
       assert.deepEqual(await restore("LOGS", {}, from), { messages: 13, base: 13, next: undefined, isWarned: false });
       for (const [index, { at }] of steps.slice(0, -1).entries()) {
         if (!isLong && ![1, 2, 3, 9].includes(index)) continue;
-        const [base, next] = [kept.findLast((step) => step <= index), kept.find((step) => step > index)];
+        const base = kept.findLast((step) => step <= index);
+        const next = kept.find((step) => step > index);
         const label = JSON.stringify({ kept, asCopy, index });
         const messages = index + 1;
         assert.deepEqual(await restore("LEDGER", { at }, from), {
@@ -242,7 +243,8 @@ describe("reading snapshots with expired backups", () => {
 
   it("RT-46: a running process stops offering backups that have expired", async () => {
     const steps = await backUp(3);
-    const [histories, facts] = [new StreamHistories(repository), new FactReader(repository)];
+    const histories = new StreamHistories(repository);
+    const facts = new FactReader(repository);
     const offered = async () => {
       await histories.update(AbortSignal.timeout(60_000));
       return [histories.pointsOf("$G/LOGS").length, (await facts.read()).streams.length];

@@ -88,7 +88,8 @@ function namedState(at: Date, chains: readonly Continued[]): StreamState | undef
 function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): StreamState | undefined {
   for (const { base, states } of chains) {
     const index = states.findIndex(({ seen }) => seen.to > at.getTime());
-    const [last, following] = [states[index - 1], states[index]];
+    const last = states[index - 1];
+    const following = states[index];
     if (following === undefined || (last === undefined && base !== older)) continue;
     const entry = last ? followedEntry(base, last) : base;
     const next = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());

@@ -273,7 +273,8 @@ export class StreamReader {
 
   /** Where these segments are now, if the log was merged during the reading. */
   async #moved({ place }: Part, rest: readonly Segment[]): Promise<readonly Segment[] | undefined> {
-    const [first, last] = [rest[0], rest.at(-1)];
+    const first = rest[0];
+    const last = rest.at(-1);
     if (!place.followed || !first || !last) return undefined;
     const record = await this.#repository.log.record(place, { isFresh: true }).catch(ignoring("OBJECT_MISSING"));
     const moved = record?.segments.flatMap((segment) => partOf(segment, first.first, last.last));

@@ -10,7 +10,9 @@ import { directorySources } from "./directory-source.ts";
 it("a backup directory has the durable and the held consumers that the server's snapshot lacks", async () => {
   await using story = await RepositoryStory.start("2.14");
   const { session } = story.server;
-  const [nc, stream, directory] = [session.api.connection, "HELD", story.server.path("held")];
+  const nc = session.api.connection;
+  const stream = "HELD";
+  const directory = story.server.path("held");
   await createStream(nc, { name: stream });
   for (const config of [{ durable_name: "durable" }, held({ name: "held" }, 0), { name: "idle" }])
     await createConsumer(nc, stream, { ...config, mem_storage: true, inactive_threshold: 3600e9 });

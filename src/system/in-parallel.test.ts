@@ -12,7 +12,8 @@ describe("inTurns", () => {
       fc.asyncProperty(fc.array(anyWork), async (works) => {
         const turns = inTurns(limit);
         const order: number[] = [];
-        let [load, peak] = [0, 0];
+        let load = 0;
+        let peak = 0;
         const results = works.map(({ weight, steps, fails }, index) =>
           turns(async () => {
             order.push(index);

@@ -10,7 +10,8 @@ type Units = Readonly<Record<string, number>>;
 /** What Go takes, and so what a server takes. */
 export const goUnits: Units = { ns: 1e-6, us: 1e-3, µs: 1e-3, μs: 1e-3, ms: 1, s: 1_000, m: minuteMs, h: hourMs };
 
-const [weekMs, yearMs] = [7 * dayMs, 365 * dayMs];
+const weekMs = 7 * dayMs;
+const yearMs = 365 * dayMs;
 /** The nats CLI adds days, weeks, months and years. */
 const cliUnits: Units = { ...goUnits, d: dayMs, D: dayMs, w: weekMs, W: weekMs, M: 30 * dayMs, y: yearMs, Y: yearMs };
 

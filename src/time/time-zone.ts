@@ -54,7 +54,8 @@ export const offsetText = (offset: number): string =>
  * that the clocks skip is read as if they had not been set yet.
  */
 export function instantsOf(wall: number, zone: Zone): readonly number[] {
-  const [before, after] = [wall - zone(wall - dayMs), wall - zone(wall + dayMs)];
+  const before = wall - zone(wall - dayMs);
+  const after = wall - zone(wall + dayMs);
   const shown = [...new Set([before, after])].filter((instant) => instant + zone(instant) === wall);
   return shown.length > 0 ? shown : [before];
 }

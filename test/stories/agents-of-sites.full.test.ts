@@ -7,7 +7,8 @@ import { type Place, SharedRepository, write } from "../support/sites.ts";
 describe("agents of two sites with the same names", () => {
   it("ST-30: the second one gets its own site at once, and asks whether it is one", async () => {
     await using shared = await SharedRepository.start();
-    const [eu, us] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    const eu = await shared.place("nats-0");
+    const us = await shared.place("nats-0");
     const start = (name: string, { url }: Place): AgentProcess =>
       new AgentProcess(shared.directory, join(shared.directory, `${name}.yaml`), [
         `server: ${url}`,

@@ -39,7 +39,8 @@ const streamsIn = (run: RelightRun): readonly string[] =>
 describe("agents of two sites in one repository", () => {
   it("ST-30: each has its own lease, backups and status", async () => {
     await using shared = await SharedRepository.start();
-    const [eu, us] = [await shared.place("eu"), await shared.place("us")];
+    const eu = await shared.place("eu");
+    const us = await shared.place("us");
     await write(eu.url, ["order"]);
     await write(us.url, ["payment"], "PAYMENTS");
     await using first = new AgentProcess(shared.directory, fileOf(shared, "eu"), settingsOf(shared, eu));
@@ -81,7 +82,8 @@ describe("agents of two sites in one repository", () => {
 
   it("ST-33: servers that seem to be a new site are backed up, and have an alarm until a person answers", async () => {
     await using shared = await SharedRepository.start();
-    const [old, fresh] = [await shared.place("prod"), await shared.place("rescue")];
+    const old = await shared.place("prod");
+    const fresh = await shared.place("rescue");
     await write(old.url, ["order"]);
     await shared.backUp(old);
     await write(fresh.url, ["payment"], "PAYMENTS");
@@ -100,7 +102,8 @@ describe("agents of two sites in one repository", () => {
 
   it("ST-33: the agent of an old host backs it up apart, and both agents have the one alarm", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, ["order"]);
     await shared.backUp(east, "--site prod");
     await shared.ends(0, west, "restore latest");
@@ -125,7 +128,8 @@ describe("agents of two sites in one repository", () => {
 
   it("ST-31: one whose servers are down at its start does not take the other site for its own", async () => {
     await using shared = await SharedRepository.start();
-    const [eu, us] = [await shared.place("eu"), await shared.place("us")];
+    const eu = await shared.place("eu");
+    const us = await shared.place("us");
     await write(eu.url, ["order"]);
     await write(us.url, ["payment"], "PAYMENTS");
     await shared.backUp(eu);
@@ -144,7 +148,8 @@ describe("agents of two sites in one repository", () => {
 
   it("ST-32: the agent of dead servers that a site has left leaves the site to the new agent", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, numbered("real", 20));
     await shared.backUp(east, "--site prod");
     await east[Symbol.asyncDispose]();
@@ -166,7 +171,8 @@ describe("agents of two sites in one repository", () => {
     widens,
     async () => {
       await using shared = await SharedRepository.start();
-      const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+      const prod = await shared.place("prod");
+      const staging = await shared.place("staging");
       await write(prod.url, numbered("real", 20));
       await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, prod));
       await agent.says("following");
@@ -182,7 +188,8 @@ describe("agents of two sites in one repository", () => {
 
   it("ST-32: a backup that is reconnected to another site writes no snapshot", widens, async ({ mock }) => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    const prod = await shared.place("prod");
+    const staging = await shared.place("staging");
     await write(prod.url, numbered("real", 20));
     await shared.backUp(prod);
     await shared.ends(0, staging, "restore latest");
@@ -193,7 +200,8 @@ describe("agents of two sites in one repository", () => {
     const store = new DiskStore(shared.address);
     const whole = await Repository.open(store, {});
     const { site } = await identifySite({}, whole, session);
-    const [list, firstServer] = [store.list.bind(store), session.api.connection.info?.server_id];
+    const list = store.list.bind(store);
+    const firstServer = session.api.connection.info?.server_id;
     const reconnect = async (): Promise<void> => {
       await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
       await eventually(() => assert.notEqual(session.api.connection.info?.server_id ?? firstServer, firstServer));
@@ -213,7 +221,8 @@ describe("agents of two sites in one repository", () => {
 
   it("ST-32: an agent and a follower begin anew if their address leads to another site", async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    const prod = await shared.place("prod");
+    const staging = await shared.place("staging");
     await write(prod.url, numbered("real", 20));
     await write(staging.url, ["TEST"]);
     await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, prod));

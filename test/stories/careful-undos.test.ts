@@ -213,7 +213,8 @@ it(
         kind === "put" || kind === "delete" ? Promise.reject(denied) : work(),
       ),
     );
-    const [safetyDirectory, { session }] = [story.server.path("safety"), story.server];
+    const safetyDirectory = story.server.path("safety");
+    const { session } = story.server;
     for (const append of [false, true]) {
       const scene = await new UndoScene(`S_${append}`, session, story.repository).create();
       const texts = await scene.publish(20);

@@ -17,10 +17,8 @@ async function afterPowerCut(story: RepositoryStory, left: 0 | 30): Promise<Cons
   const flags = ["--repository", store.address, "--server", server.server.url];
   const stage = { session: server.session, repository, flags, directory: server.directory, resets: false };
   const scene = await ConsumerScene.open("ORDERS", stage);
-  const [messages, copy] = [
-    join(server.server.storeDirectory, "jetstream/$G/streams/ORDERS/msgs"),
-    server.path("copy"),
-  ];
+  const messages = join(server.server.storeDirectory, "jetstream/$G/streams/ORDERS/msgs");
+  const copy = server.path("copy");
   const whileDown = async (change: () => Promise<void>): Promise<void> => {
     await server.server.terminate("SIGTERM");
     await change();

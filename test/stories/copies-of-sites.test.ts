@@ -14,7 +14,8 @@ describe("a copy of a site", () => {
   it("names the other sites that the agent's file leaves out, and the holds, which stay in the source", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
+    const east = await local.place("east");
+    const west = await local.place("west");
     await Promise.all([write(east.url, real), write(west.url, later)]);
     await local.backUp(east, named);
     await local.backUp(west, "--site staging");
@@ -31,7 +32,8 @@ describe("a copy of a site", () => {
   it("ST-17: an old host cannot copy over a site that has moved on in the target", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
+    const east = await local.place("east");
+    const west = await local.place("west");
     await write(east.url, real);
     await local.backUp(east, named);
     await local.ends(0, undefined, `copy --to ${offsite.address}`);
@@ -53,7 +55,8 @@ describe("a copy of a site", () => {
   it("ST-17: a backup that reaches the copy after a failover from there shows a loss", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
+    const east = await local.place("east");
+    const west = await local.place("west");
     await write(east.url, real);
     await local.backUp(east, named);
     await local.ends(0, undefined, `copy --to ${offsite.address}`);
@@ -84,7 +87,8 @@ describe("a copy of a site", () => {
   it("ST-17: a copy back does not hide the backups that a failover has missed", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
+    const east = await local.place("east");
+    const west = await local.place("west");
     await write(east.url, real);
     await local.backUp(east, named);
     await local.ends(0, undefined, `copy --to ${offsite.address}`);
@@ -108,7 +112,8 @@ describe("a copy of a site", () => {
   it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("n1"), await local.place("n1")];
+    const east = await local.place("n1");
+    const west = await local.place("n1");
     let behind = east;
     await using service = await switchedAddress(() => behind.url);
     await write(east.url, real);
@@ -127,7 +132,8 @@ describe("a copy of a site", () => {
   it("ST-17: an old host cannot copy over a replacement that began empty at its address", widens, async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
+    const east = await local.place("east");
+    const west = await local.place("west");
     let behind = east;
     await using service = await switchedAddress(() => behind.url);
     await write(east.url, real);
@@ -187,7 +193,8 @@ describe("a copy of a site", () => {
 
   it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {
     await using shared = await SharedRepository.start();
-    const [one, other] = [await shared.place("n1"), await shared.place("n1")];
+    const one = await shared.place("n1");
+    const other = await shared.place("n1");
     const copy = join(shared.directory, "copy");
     await Repository.init(new DiskStore(copy), undefined);
     await write(one.url, real);

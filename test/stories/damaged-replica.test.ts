@@ -35,7 +35,8 @@ async function repairAsTold(version: string, home: string): Promise<void> {
   const servers = `-s ${cluster.urls.join()} --system-context sys.json`;
   const setup = await paste(`relight setup --yes ${servers} -r backups --agent-config ${file}`);
   assert.equal(setup.code, 0, setup.stdout + setup.stderr);
-  const [written, key] = [readFileSync(file, "utf8"), "verify_replicas:\n  every: 1h\n  read: 1GiB\n"];
+  const written = readFileSync(file, "utf8");
+  const key = "verify_replicas:\n  every: 1h\n  read: 1GiB\n";
   assert.ok(written.includes(key), written);
 
   const [damaged] = cluster.servers;

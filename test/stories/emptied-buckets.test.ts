@@ -40,7 +40,8 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
   });
 
   it("is a loss for the next backup, and a merge takes back only those deletions", async () => {
-    const [bucket, store] = [await RawBucket.create(stage.nc, "users"), await RawObjectStore.create(stage.nc, "docs")];
+    const bucket = await RawBucket.create(stage.nc, "users");
+    const store = await RawObjectStore.create(stage.nc, "docs");
     const keys = names("k", 20);
     await bucket.putAll({ ...valuesOf(keys), later: "stays for now" });
     for (const key of keys) await store.put(key, `of ${key}`);
@@ -61,7 +62,8 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "backup", "sessions");
     let open: string[] = [];
     for (const round of ["a", "b", "c"]) {
-      const [brief, next] = [names(`brief-${round}`, 12), names(round, 30)];
+      const brief = names(`brief-${round}`, 12);
+      const next = names(round, 30);
       await bucket.putAll(valuesOf([...brief, ...next]));
       for (const key of [...brief, ...open]) await bucket.delete(key);
       open = next;
@@ -78,7 +80,8 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
       widens,
       async () => {
         const name = `steps${isLastStepSeen}`;
-        const [bucket, keys] = [await RawBucket.create(stage.nc, name), names("k", 100)];
+        const bucket = await RawBucket.create(stage.nc, name);
+        const keys = names("k", 100);
         await bucket.putAll(valuesOf(keys));
         await stage.expect(0, "backup", name);
         for (const [from, to, code] of [
@@ -100,7 +103,8 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
   }
 
   it("is a new loss if it goes on after a release", widens, async () => {
-    const [bucket, keys] = [await RawBucket.create(stage.nc, "twice"), names("k", 100)];
+    const bucket = await RawBucket.create(stage.nc, "twice");
+    const keys = names("k", 100);
     await bucket.putAll(valuesOf(keys));
     await stage.expect(0, "backup", "twice");
     for (const some of [keys.slice(0, 25), keys.slice(25)]) {
@@ -114,7 +118,8 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
 
   it("brings back keys and objects that only a follower has", widens, async () => {
     await using own = await UndoStage.start({ version: "2.15" });
-    const [bucket, keys] = [await RawBucket.create(own.nc, "users"), names("k", 130)];
+    const bucket = await RawBucket.create(own.nc, "users");
+    const keys = names("k", 130);
     await bucket.putAll(valuesOf(keys.slice(0, 100)));
     const stores = [await RawObjectStore.create(own.nc, "docs"), await RawObjectStore.create(own.nc, "files")] as const;
     const objects = names("o", 13);

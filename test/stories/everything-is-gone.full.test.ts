@@ -39,7 +39,8 @@ async function buildSite(site: NscSite): Promise<AuthCallout> {
   await site.addAccount("FULL", `--js-disk-storage ${6 * mebibyte}`);
   await site.addUser("SHOP", "fired");
   await site.addUser("GATE", "visitor");
-  const [guests, service] = [await nsc.keyOf("GUESTS"), await nsc.keyOf("GATE", "GATE")];
+  const guests = await nsc.keyOf("GUESTS");
+  const service = await nsc.keyOf("GATE", "GATE");
   await nsc.run(`edit authcallout -a GATE --auth-user ${service} --allowed-account ${guests}`);
   await site.startHub();
   await site.startLeaf({ name: "till", account: "SHOP", sharesSystem: false });
@@ -73,7 +74,8 @@ describe("the runbook, for a site that nsc has made", () => {
       const withGate = (block: string): string => `${block.trim()} --account-context ./gate.json`;
       const [copyKeys = "", drill = ""] = runbookBlocks("Before it happens");
       const [push = "", backup = ""] = runbookBlocks("6.");
-      const [[plan = ""], [restore = ""]] = [runbookBlocks("4."), runbookBlocks("5.")];
+      const [plan = ""] = runbookBlocks("4.");
+      const [restore = ""] = runbookBlocks("5.");
       const init = await pasteIntoShell(home, "relight init -r repository --password-file password.txt", {});
       assert.equal(init.code, 0, init.stderr);
       await paste(reader, 0, copyKeys, `${withGate(backup)} --site prod`, withGate(drill));

@@ -25,7 +25,8 @@ const relightBlocks = (...headings: readonly string[]): string[] =>
 
 /** Backs the site up, and makes a new host. */
 async function prepare(site: TestSite, more = ""): Promise<Reader> {
-  const [home, repository] = [join(site.directory, "new-host"), join(site.directory, "repository")];
+  const home = join(site.directory, "new-host");
+  const repository = join(site.directory, "repository");
   const variables = { RELIGHT_REPOSITORY: repository, RELIGHT_PASSWORD: "secret" };
   const run = await pasteIntoShell(
     site.directory,

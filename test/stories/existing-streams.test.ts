@@ -115,7 +115,8 @@ for (const version of versions) {
     it("replace, while messages are published: each acknowledged one is in the safety backup or the new stream", async () => {
       const { old, live } = await changed("BUSY");
       let publishing = true;
-      let [accepted, refused] = [0, 0];
+      let accepted = 0;
+      let refused = 0;
       const publisher = (async (): Promise<void> => {
         while (publishing) {
           await story.nc.request("BUSY.load", "load", { timeout: 30_000 }).then(

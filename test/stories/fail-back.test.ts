@@ -24,7 +24,8 @@ describe("the recipe for a fail-back", () => {
   for (const before of testedCases(["a claim"], "a move", "no backup of the old servers")) {
     it(`ST-28: gives the old servers all that has changed on the new ones, after ${before}`, async () => {
       await using shared = await SharedRepository.start();
-      const [east, west] = [await shared.place("east"), await shared.place("west")];
+      const east = await shared.place("east");
+      const west = await shared.place("west");
       await write(east.url, real);
       await withConnection(east.url, async (nc) => {
         await (await RawBucket.create(nc, "conf")).putAll({ kept: "east", changed: "east", deleted: "east" });

@@ -166,7 +166,8 @@ describe("the guide", { concurrency: true }, () => {
     const noise = () => ({ subject: "hub.AUDIT.entry", payload: randomBytes(500_000) });
     await eventually(async () => publishAll(await site.connect("SHOP"), [noise()]));
     await publishAll(await site.connect("SHOP"), Array.from({ length: 10 }, noise));
-    const [orders, audit] = [await messagesOf("ORDERS"), await messagesOf("AUDIT")];
+    const orders = await messagesOf("ORDERS");
+    const audit = await messagesOf("AUDIT");
     const isWhole = async (): Promise<void> => {
       await eventually(
         async () => assert.deepEqual([await messagesOf("ORDERS"), await messagesOf("AUDIT")], [orders, audit]),

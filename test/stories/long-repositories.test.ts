@@ -107,7 +107,8 @@ describe("a repository with merged segments and index pages", () => {
     await using story = await RepositoryStory.start("2.15");
     const { repository } = await longStream(story);
     await backUpOften(story, repository, 2);
-    const [{ entry, record }, before] = [await lastBackup(repository, "S"), await readStream(story.server.nc, "S")];
+    const { entry, record } = await lastBackup(repository, "S");
+    const before = await readStream(story.server.nc, "S");
     await purgeStream(story.server.nc, "S");
     await story.backUp(repository);
     const isKept = async (): Promise<boolean> => {

@@ -184,7 +184,8 @@ describe("a moment", () => {
       widens,
       async () => {
         const name = `purged_${isDirect}`;
-        const [stream, copy] = [`KV_${name}`, `COPY_${isDirect}`];
+        const stream = `KV_${name}`;
+        const copy = `COPY_${isDirect}`;
         const bucket = await RawBucket.create(stage.nc, name, { allow_direct: isDirect });
         await createStream(stage.nc, { name: copy, mirror: { name: stream }, mirror_direct: isDirect });
         await bucket.put("good", "1");

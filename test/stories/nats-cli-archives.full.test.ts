@@ -109,7 +109,8 @@ describe("an edited v2 archive", () => {
   for (const [number, [flags, options, stream = "MIXED"]] of cases.entries()) {
     it(`${stream}: holds the same messages and last sequence with ${flags.filter((flag) => flag !== keyFile).join(" ")}`, async () => {
       const from = directories.get(stream) as string;
-      const [ours, theirs] = [join(home, `ours-${number}`), join(home, `theirs-${number}`)];
+      const ours = join(home, `ours-${number}`);
+      const theirs = join(home, `theirs-${number}`);
       await editArchive(await stored(from), { spec: {}, target: ours, tool: "relight test", ...options });
       await backup("edit", from, theirs, ...flags, "--no-progress");
       assert.deepEqual(await messagesIn(ours), await messagesIn(theirs));

@@ -143,7 +143,8 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
     });
 
     it("keeps the other keys and objects after a restore of one", widens, async () => {
-      const [bucket, store] = [await RawBucket.create(stage.nc, "conf"), await RawObjectStore.create(stage.nc, "docs")];
+      const bucket = await RawBucket.create(stage.nc, "conf");
+      const store = await RawObjectStore.create(stage.nc, "docs");
       const values = { a: "one", b: "two", c: "three" };
       await bucket.putAll(values);
       for (const [name, text] of Object.entries(values)) await store.put(name, text);

@@ -122,7 +122,8 @@ it(
     await using stage = await UndoStage.start({ version: "2.15" });
     await stage.create("S");
     await stage.publish("S.a", "old", 5);
-    const [home, file] = [stage.path("home"), stage.path("relight.yaml")];
+    const home = stage.path("home");
+    const file = stage.path("relight.yaml");
     await mkdir(home);
     const run = (words: readonly string[], variables = {}) => startRelight(home, words, undefined, variables).ended;
     const setup = ["setup", "--yes", "--server", stage.url, "-r", stage.path("own")];

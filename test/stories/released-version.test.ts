@@ -73,7 +73,8 @@ describe("the released version", { skip }, () => {
       await grow(story, streams);
       assert.deepEqual((await story.backUp()).snapshot.unexpected, []);
     }
-    const [short, long] = [await lastBackup(story.repository, "SHORT"), await lastBackup(story.repository, "LONG")];
+    const short = await lastBackup(story.repository, "SHORT");
+    const long = await lastBackup(story.repository, "LONG");
     assert.deepEqual([short.record.segments.length, pagesIn(long.record).length], [3, 2]);
     const packs = (await story.repository.packs()).length;
     await thinOut(story);
@@ -141,7 +142,8 @@ describe("the released version", { skip }, () => {
 
   it("ST-8: makes snapshots that go to the site which continues them, and deletes nothing of another site", async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place(), await shared.place()];
+    const prod = await shared.place();
+    const staging = await shared.place();
     const old = async (...words: readonly string[]): Promise<void> => {
       const run = await runReleased(shared.directory, [...words, "-r", shared.address]);
       assert.equal(run.code, 0, run.stdout + run.stderr);

@@ -203,7 +203,8 @@ describe("a site stays the same", () => {
 
   it("ST-12: on new servers, once somebody says that it has moved", async () => {
     await using shared = await SharedRepository.start();
-    const [old, fresh] = [await shared.place("prod"), await shared.place("rescue")];
+    const old = await shared.place("prod");
+    const fresh = await shared.place("rescue");
     await write(old.url, real.slice(0, 10));
     await shared.backUp(old);
     const [early] = (await shared.json<"snapshots">(undefined, "snapshots")).snapshots;
@@ -243,7 +244,8 @@ describe("a site stays the same", () => {
     widens,
     async () => {
       await using shared = await SharedRepository.start();
-      const [place, other] = [await shared.place("n1"), await shared.place("n2")];
+      const place = await shared.place("n1");
+      const other = await shared.place("n2");
       await write(place.url, real);
       await write(other.url, ["TEST"]);
       assert.equal(await shared.backUp(place), "n1");
@@ -272,7 +274,8 @@ describe("a site stays the same", () => {
 
   it("ST-13: snapshots without a site belong to the first one that continues them", async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place(), await shared.place()];
+    const prod = await shared.place();
+    const staging = await shared.place();
     await write(prod.url, real);
     await write(staging.url, ["TEST"]);
     await using session = await openTestSession(prod.url);
@@ -285,7 +288,8 @@ describe("a site stays the same", () => {
 
   it("ST-13: an earlier release's last snapshot of other servers is no loss", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    const prod = await shared.place("prod");
+    const staging = await shared.place("staging");
     await write(prod.url, real);
     await write(staging.url, ["TEST"]);
     for (const { url } of [prod, staging]) {
@@ -301,7 +305,8 @@ describe("a site stays the same", () => {
 
   it("ST-14: if its notes are damaged or lost", async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    const prod = await shared.place("prod");
+    const staging = await shared.place("staging");
     await write(prod.url, real);
     await write(staging.url, ["TEST"]);
     for (const place of [prod, staging]) await shared.backUp(place);

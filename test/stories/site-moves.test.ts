@@ -23,7 +23,8 @@ describe("a move of a site", () => {
     widens,
     async () => {
       await using shared = await SharedRepository.start();
-      const [east, west] = [await shared.place("n1"), await shared.place("n1")];
+      const east = await shared.place("n1");
+      const west = await shared.place("n1");
       await write(east.url, real);
       await shared.backUp(east, named);
       await shared.ends(0, west, "restore latest");
@@ -62,7 +63,8 @@ describe("a move of a site", () => {
 
   it("ST-25: a twin that was dismissed does not get the site when it is built again", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, twin] = [await shared.place("n1"), await shared.place("n1")];
+    const prod = await shared.place("n1");
+    const twin = await shared.place("n1");
     for (const place of [prod, twin]) await write(place.url, place === prod ? real : later);
     for (const place of [prod, twin]) await shared.backUp(place, named);
     await shared.ends(0, undefined, "site keep prod");
@@ -76,7 +78,8 @@ describe("a move of a site", () => {
     widens,
     async () => {
       await using shared = await SharedRepository.start();
-      const [east, other] = [await shared.place("east"), await shared.place("other")];
+      const east = await shared.place("east");
+      const other = await shared.place("other");
       await write(east.url, real);
       await shared.backUp(east, named);
       await write(other.url, ["stranger"]);
@@ -90,7 +93,9 @@ describe("a move of a site", () => {
 
   it("ST-25: servers that a site has left do not become another one by a stream from there", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [old, staging, spare] = [await shared.place(), await shared.place(), await shared.place("spare")];
+    const old = await shared.place();
+    const staging = await shared.place();
+    const spare = await shared.place("spare");
     await write(old.url, real);
     await write(staging.url, ["TEST"]);
     await write(staging.url, ["TEST"], "EVENTS");
@@ -113,7 +118,8 @@ describe("a move of a site", () => {
 
   it("ST-25: a move leaves the losses of the site that it ends open", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, real);
     await shared.backUp(east, named);
     await write(west.url, later, "NEW");
@@ -137,7 +143,8 @@ describe("a move of a site", () => {
 
   it("ST-26: a follower of the old servers stops at a move, and its log continues no backup of the new ones", async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, real);
     const follower = startRelight(shared.directory, [
       "backup",
@@ -219,7 +226,8 @@ describe("a move of a site", () => {
   it("ST-22: a move is finished after a kill at any write, on a store that deletes nothing", async () => {
     await using shared = await SharedRepository.start();
     const { prod } = await rehearse(shared);
-    const [whole, before] = [await shared.open(), await idsOf(shared)];
+    const whole = await shared.open();
+    const before = await idsOf(shared);
     const request = { name: "prod", to: "n1", dryRun: false, agree: async () => {} };
     let allowed = 0;
     for (let isDone = false; !isDone; allowed++) {
@@ -241,7 +249,8 @@ describe("a move of a site", () => {
 
   it("ST-25: the new servers of a site may take the address of those that it has left", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("n1"), await shared.place("n1")];
+    const east = await shared.place("n1");
+    const west = await shared.place("n1");
     let behind = east;
     await using service = await switchedAddress(() => behind.url);
     await write(east.url, real);
@@ -257,7 +266,8 @@ describe("a move of a site", () => {
 
   it("ST-22: a failback that lacks the last backups of the other servers sets those aside", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, real);
     await shared.backUp(east, named);
     await shared.ends(0, west, "restore latest");
@@ -285,7 +295,8 @@ describe("a move of a site", () => {
 
   it("ST-22: a move to an empty host with an old name sets nothing aside", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, real);
     await shared.backUp(east, named);
     await shared.ends(0, west, "restore latest");

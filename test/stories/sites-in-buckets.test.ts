@@ -19,7 +19,8 @@ describe("two sites in a bucket with locks", () => {
       return stdout + stderr;
     };
     await run(0, "init --no-encryption");
-    const [eu, us] = [await shared.place("eu"), await shared.place("us")];
+    const eu = await shared.place("eu");
+    const us = await shared.place("us");
     for (const [place, text] of [
       [eu, "eu"],
       [us, "us"],

@@ -21,7 +21,8 @@ const test = numbered("TEST", 5);
 
 /** Both have a stream ORDERS, and each has one backup. */
 async function twoSites(shared: SharedRepository): Promise<Record<"prod" | "staging", Place>> {
-  const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+  const prod = await shared.place("prod");
+  const staging = await shared.place("staging");
   await write(prod.url, real);
   await write(staging.url, test);
   assert.equal(await shared.backUp(prod), "prod");
@@ -84,7 +85,8 @@ describe("two sites in one repository", () => {
 
   it("ST-2: servers that only got restores, or were backed up while empty, make no restore ask", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, fresh] = [await shared.place("prod"), await shared.place("fresh")];
+    const prod = await shared.place("prod");
+    const fresh = await shared.place("fresh");
     await write(prod.url, real);
     await shared.backUp(prod);
     assert.equal(await shared.backUp(fresh), "new fresh");
@@ -104,7 +106,8 @@ describe("two sites in one repository", () => {
 
   it("ST-27: a restore onto the host of an old rehearsal warns of production's newer backups", async () => {
     await using shared = await SharedRepository.start();
-    const [prod, lab] = [await shared.place("prod"), await shared.place("lab")];
+    const prod = await shared.place("prod");
+    const lab = await shared.place("lab");
     await write(prod.url, real.slice(0, 5));
     await shared.backUp(prod);
     await shared.ends(0, lab, "restore latest");
@@ -266,7 +269,8 @@ describe("two sites in one repository", () => {
 
   it("ST-6: sites that begin at the same moment get a place each, and shards of one site the same", async () => {
     await using shared = await SharedRepository.start();
-    const [eu, us] = [await shared.place("eu"), await shared.place("us")];
+    const eu = await shared.place("eu");
+    const us = await shared.place("us");
     await write(eu.url, real);
     await write(us.url, test);
     await Promise.all([eu, us].flatMap((place) => [0, 1].map((index) => shared.backUp(place, `--shard ${index}/2`))));

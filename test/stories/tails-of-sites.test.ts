@@ -66,7 +66,8 @@ describe("a tail on new servers", () => {
   for (const when of testedCases(["before their first backup"], "after it", "never")) {
     it(`TL-6: gets its history by the printed command, if the site moves there ${when}`, async () => {
       await using shared = await SharedRepository.start();
-      const [east, west] = [await shared.place("east"), await shared.place("west")];
+      const east = await shared.place("east");
+      const west = await shared.place("west");
       const texts = await withConnection(east.url, async (nc) => {
         await createStream(nc, { name: "ORDERS", subjects: ["ORDERS.>"], ...shortWindow });
         return await withBacklog(nc, "ORDERS");

@@ -15,7 +15,8 @@ const test = numbered("TEST", 5);
 
 /** Staging begins after the backup of production, so its first backup looks just like a total loss elsewhere. */
 async function twins(shared: SharedRepository): Promise<Record<"prod" | "staging", Place>> {
-  const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+  const prod = await shared.place("nats-0");
+  const staging = await shared.place("nats-0");
   await write(prod.url, real);
   await write(prod.url, ["paid"], "PAYMENTS");
   await shared.backUp(prod);
@@ -27,7 +28,8 @@ describe("sites whose names do not tell them apart", () => {
   for (const stream of testedCases(["ORDERS"], "OTHER")) {
     it(`ST-20: a stream ${stream} that was written at the same time and shares nothing is another site's`, async () => {
       await using shared = await SharedRepository.start();
-      const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+      const prod = await shared.place("nats-0");
+      const staging = await shared.place("nats-0");
       await write(staging.url, test, stream);
       await write(prod.url, real);
       assert.equal(await shared.backUp(prod), "nats-0");
@@ -68,7 +70,8 @@ describe("sites whose names do not tell them apart", () => {
       widens,
       async () => {
         await using shared = await SharedRepository.start();
-        const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+        const prod = await shared.place("nats-0");
+        const staging = await shared.place("nats-0");
         let behind = prod;
         await using service = await switchedAddress(() => behind.url);
         await write(prod.url, real);
@@ -95,7 +98,8 @@ describe("sites whose names do not tell them apart", () => {
 
   it("ST-21: so is an old host that returns under the names and the address of its replacement", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    const east = await shared.place("nats-0");
+    const west = await shared.place("nats-0");
     let behind = east;
     await using service = await switchedAddress(() => behind.url);
     await write(east.url, real);
@@ -117,7 +121,8 @@ describe("sites whose names do not tell them apart", () => {
   for (const step of ["site move prod", "forget --keep-last 1"]) {
     it(`ST-21: so is one whose last messages no backup has any more, after ${step}`, widens, async () => {
       await using shared = await SharedRepository.start();
-      const [east, west] = [await shared.place("nats-0"), await shared.place("nats-0")];
+      const east = await shared.place("nats-0");
+      const west = await shared.place("nats-0");
       let behind = east;
       await using service = await switchedAddress(() => behind.url);
       await east.api("STREAM.CREATE.KEYS", { name: "KEYS", subjects: ["KEYS"], max_msgs: 1 });
@@ -142,7 +147,8 @@ describe("sites whose names do not tell them apart", () => {
   for (const retention of ["limits", "workqueue"]) {
     it(`ST-21: so is one whose stream with ${retention} has got further than its replacement's`, widens, async () => {
       await using shared = await SharedRepository.start();
-      const [east, west] = [await shared.place(), await shared.place()];
+      const east = await shared.place();
+      const west = await shared.place();
       await east.api("STREAM.CREATE.JOBS", { name: "JOBS", subjects: ["JOBS"], retention });
       await write(east.url, real);
       await write(east.url, ["first"], "JOBS");
@@ -159,7 +165,8 @@ describe("sites whose names do not tell them apart", () => {
 
   it("ST-23: production that has lost a stream is not the staging site that it has seeded", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    const prod = await shared.place("nats-0");
+    const staging = await shared.place("nats-0");
     let behind = prod;
     await using service = await switchedAddress(() => behind.url);
     await write(prod.url, ["item"], "CATALOG");
@@ -214,7 +221,8 @@ describe("sites whose names do not tell them apart", () => {
   for (const [title, [first, second]] of Object.entries(names).slice(0, isLong ? undefined : 1)) {
     it(`ST-23: a staging site that was restored from production is another site, with ${title}`, async () => {
       await using shared = await SharedRepository.start();
-      const [prod, staging] = [await shared.place(first), await shared.place(second)];
+      const prod = await shared.place(first);
+      const staging = await shared.place(second);
       await write(prod.url, real);
       const site = await shared.backUp(prod);
       await shared.ends(0, staging, "restore latest");
@@ -244,7 +252,8 @@ describe("sites whose names do not tell them apart", () => {
       widens,
       async () => {
         await using shared = await SharedRepository.start();
-        const [prod, twin] = [await shared.place("nats-0"), await shared.place("nats-0")];
+        const prod = await shared.place("nats-0");
+        const twin = await shared.place("nats-0");
         await write(prod.url, real);
         await shared.backUp(prod);
         await shared.ends(0, twin, "restore latest");
@@ -258,7 +267,8 @@ describe("sites whose names do not tell them apart", () => {
 
   it("ST-23: production keeps its history if it was restarted after the restore of its twin", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    const prod = await shared.place("nats-0");
+    const staging = await shared.place("nats-0");
     await write(prod.url, real);
     await shared.backUp(prod);
     await shared.ends(0, staging, "restore latest");
@@ -318,7 +328,8 @@ describe("sites whose names do not tell them apart", () => {
 
   it("ST-23: a copy that nobody has recorded is known by the messages that it got meanwhile", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    const prod = await shared.place("nats-0");
+    const staging = await shared.place("nats-0");
     await write(prod.url, real);
     await shared.backUp(prod);
     await shared.ends(0, undefined, `export-dir latest ${shared.directory}/all`);

@@ -72,7 +72,8 @@ describe("a backup only adds", () => {
 
   it("ST-24: an old host that returns is a question also if no restore was recorded", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const east = await shared.place("east");
+    const west = await shared.place("west");
     await write(east.url, real);
     await shared.backUp(east, named);
     await east.restart();
@@ -85,7 +86,8 @@ describe("a backup only adds", () => {
 
   it("ST-24: purged servers at the address of their twin are not taken for that one", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place("n1"), await shared.place("n1")];
+    const prod = await shared.place("n1");
+    const staging = await shared.place("n1");
     let behind = staging;
     await using service = await switchedAddress(() => behind.url);
     await write(prod.url, real);
@@ -106,7 +108,8 @@ describe("a backup only adds", () => {
       widens,
       async () => {
         await using shared = await SharedRepository.start();
-        const [prod, rehearsal] = [await shared.place("a"), await shared.place("b")];
+        const prod = await shared.place("a");
+        const rehearsal = await shared.place("b");
         await write(prod.url, real);
         await shared.backUp(prod, named);
         await shared.ends(0, rehearsal, "restore latest");
@@ -120,7 +123,8 @@ describe("a backup only adds", () => {
 
   it("ST-23: nor does staging that was refreshed from it", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, staging] = [await shared.place(undefined), await shared.place(undefined)];
+    const prod = await shared.place(undefined);
+    const staging = await shared.place(undefined);
     await write(prod.url, real);
     await write(staging.url, ["TEST"]);
     await shared.backUp(prod, named);
@@ -162,7 +166,8 @@ describe("a backup only adds", () => {
 
   it("ST-24: production is a question after a rehearsal with other streams, also if it was restarted", async () => {
     await using shared = await SharedRepository.start();
-    const [prod, rehearsal] = [await shared.place("n1"), await shared.place("n1")];
+    const prod = await shared.place("n1");
+    const rehearsal = await shared.place("n1");
     await write(prod.url, real);
     await shared.backUp(prod, named);
     await prod.restart();
@@ -195,7 +200,8 @@ describe("a backup only adds", () => {
 
   it("ST-2: a restore onto the host of a dismissed rehearsal asks for the site", widens, async () => {
     await using shared = await SharedRepository.start();
-    const [prod, lab] = [await shared.place("n1"), await shared.place("n1")];
+    const prod = await shared.place("n1");
+    const lab = await shared.place("n1");
     await write(prod.url, real);
     await shared.backUp(prod, named);
     await shared.ends(0, lab, "restore latest");

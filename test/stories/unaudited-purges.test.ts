@@ -32,11 +32,9 @@ for (const version of testedVersions(["2.15"], "2.10")) {
 
     it("MG-07: restores a proven purge, and asks for a time if the purged jobs were waiting for a retry", async () => {
       for (const name of ["PURGED", "RETRIED", "HEALTHY"]) await createQueue(name);
-      const [purged, retried, healthy] = [
-        await stage.publish("PURGED.a", "job", 40),
-        await stage.publish("RETRIED.a", "job", 40),
-        await stage.publish("HEALTHY.a", "job", 40),
-      ];
+      const purged = await stage.publish("PURGED.a", "job", 40);
+      const retried = await stage.publish("RETRIED.a", "job", 40);
+      const healthy = await stage.publish("HEALTHY.a", "job", 40);
       await work("PURGED", 10);
       await fetchMessages(stage.nc, "RETRIED", "worker", 40);
       await stage.expect(0, "backup");

@@ -503,7 +503,8 @@ describe("the copies of an interest stream", { concurrency: true }, () => {
 });
 
 describe("room that other streams have reserved", () => {
-  const [mebibyte, store] = [2 ** 20, 40 * 2 ** 20];
+  const mebibyte = 2 ** 20;
+  const store = 40 * 2 ** 20;
 
   it(
     "MG-41: a cluster's stream is not deleted if it could not come back, and an append needs no such room",

@@ -89,7 +89,8 @@ describe("a reader that knows only docs/design/repository.md", () => {
   it("gets what the server had at each backup, before a purge, and when a follower stopped", async (t) => {
     await using story = await StoryServer.start("2.15");
     const { nc, directory } = story;
-    const [repository, password] = [story.path("repository"), "correct hörse"];
+    const repository = story.path("repository");
+    const password = "correct hörse";
     await writeFile(story.path("password"), `${password}\n`);
     const where = ["-r", repository, "--password-file", story.path("password")];
     const backup = ["backup", "--json", ...where, "-s", story.server.url];

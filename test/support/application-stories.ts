@@ -109,7 +109,8 @@ async function purged(stage: UndoStage, old: number, fresh: number): Promise<voi
 
 /** The undo is refused, and the stream is the one that it was and takes messages. */
 async function expectRefusal(stage: UndoStage, setting: Setting, reason: RegExp): Promise<void> {
-  const [before, names] = [await stage.info("S"), await stage.streamNames()];
+  const before = await stage.info("S");
+  const names = await stage.streamNames();
   assert.match(await stage.expect(1, ...undo(setting, "S")), reason);
   await publishOne(stage.nc, { subject: "S.a", payload: "afterwards" });
   const after = await stage.info("S");
@@ -215,7 +216,8 @@ async function queueOrigin(setting: Setting): Promise<boolean> {
   // The link shares its event loop with the publisher below, so on a busy machine it stalls for seconds.
   const words = [...undo(setting, "ALL"), "--server", link.url, "--timeout", "60s"];
   const canPause = minorOf(setting) >= 14;
-  let [sent, isOver] = [old.length, false];
+  let sent = old.length;
+  let isOver = false;
   const undoing = stage.expect(canPause ? 0 : 1, ...words).finally(() => {
     isOver = true;
   });

@@ -137,7 +137,9 @@ export class RawObjectStore extends RawStream {
   }
 
   async put(name: string, text: string | Buffer, { chunkBytes = 4, ...more }: Settings = {}): Promise<void> {
-    const [content, nuid, size] = [Buffer.from(text), randomUUID(), Number(chunkBytes)];
+    const content = Buffer.from(text);
+    const nuid = randomUUID();
+    const size = Number(chunkBytes);
     const chunks = Math.ceil(content.length / size);
     for (let at = 0; at < content.length; at += size)
       await this.publish(this.chunksOf(nuid), content.subarray(at, at + size));

@@ -46,9 +46,11 @@ function piecesOfGeneration(name: string, bytes: Buffer, keys: Decrypter): Promi
   const count = bytes.readUInt32LE(8);
   const parts: Buffer[] = [];
   const gaps = new Map<number, number>();
-  let [end, storedAt] = [0, 16 + 8 * count];
+  let end = 0;
+  let storedAt = 16 + 8 * count;
   for (let index = 0; index < count; index++) {
-    const [offset, length] = [bytes.readUInt32LE(12 + 8 * index), bytes.readUInt32LE(16 + 8 * index)];
+    const offset = bytes.readUInt32LE(12 + 8 * index);
+    const length = bytes.readUInt32LE(16 + 8 * index);
     parts.push(Buffer.alloc(offset - end), bytes.subarray(storedAt, storedAt + length));
     gaps.set(end, offset);
     [end, storedAt] = [offset + length, storedAt + length];

@@ -61,7 +61,8 @@ export const samples: fc.Arbitrary<Sample> = fc
     fc.array(consumer, { maxLength: 2 }),
   )
   .map(([list, behind, consumers]) => {
-    let [sequence, time] = [0, start];
+    let sequence = 0;
+    let time = start;
     const dead = new Set<number>();
     const stored = list.map((one) => {
       sequence += one.gap;

@@ -15,7 +15,8 @@ describe("JsonRecords", () => {
   });
 
   it("differ from each other, and are the same for the same seed", () => {
-    const [one, two] = [new JsonRecords(5), new JsonRecords(5)];
+    const one = new JsonRecords(5);
+    const two = new JsonRecords(5);
     const first = Array.from({ length: 1_000 }, () => one.next(512));
     assert.deepEqual(
       first,

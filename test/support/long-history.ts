@@ -58,7 +58,8 @@ export async function buildLongHistory(
     });
     if (number === 0) continue;
     // A snapshot absorbs the changes that are a few seconds older than itself.
-    const [from, last] = [Math.max(0, (number - 1) * snapshotEveryS - 10), number * snapshotEveryS - 11];
+    const from = Math.max(0, (number - 1) * snapshotEveryS - 10);
+    const last = number * snapshotEveryS - 11;
     const changes = Array.from({ length: last - from + 1 }, (_, index) => changeOf(record, from + index, start));
     const name = `${logName(at(0, from + 1), writer, from)}-${String(last).padStart(10, "0")}-${stamp(at(number))}-00000000`;
     await repository.store.put(name, await sealLog(repository.keyRing, name, changes));
@@ -67,7 +68,8 @@ export async function buildLongHistory(
   await server.session.api.deleteStream("GONE");
   const bucket = await RawBucket.create(server.nc, "B");
   for (let key = 1; key <= size.keys; key++) {
-    const [subject, value] = [`${bucket.prefix}${key <= lostKeys ? "lost" : "kept"}.${key}`, `value ${key}`];
+    const subject = `${bucket.prefix}${key <= lostKeys ? "lost" : "kept"}.${key}`;
+    const value = `value ${key}`;
     if (key % 1_000 > 0 && key < size.keys) server.nc.publish(subject, value);
     else await server.nc.request(subject, value, { timeout: 120_000 });
   }
@@ -106,7 +108,8 @@ function changeOf(
   number: number,
   start: number,
 ): Change<LogSegment> {
-  const [from, to] = [start + number * 1_000, start + (number + 1) * 1_000];
+  const from = start + number * 1_000;
+  const to = start + (number + 1) * 1_000;
   const none = new SequenceRanges();
   const seen = { at: timeText(to), from, to, state, through, gone: none };
   return {

@@ -6,12 +6,10 @@ import { differingSequence } from "../../src/jetstream/copies/compare-mirror.ts"
 import type { StreamRestoreResult } from "../../src/restore/restore-streams.ts";
 import { type CopiedOrders, numbered } from "./copied-orders.ts";
 
-const [old, lost, fresh, later] = [
-  numbered("old", 20),
-  numbered("lost", 10),
-  numbered("new", 15),
-  numbered("later", 3),
-];
+const old = numbered("old", 20);
+const lost = numbered("lost", 10);
+const fresh = numbered("new", 15);
+const later = numbered("later", 3);
 
 /** Merges, and demands that no stream fails. */
 async function merge(
@@ -25,7 +23,8 @@ async function merge(
 }
 
 async function assertAgrees({ session: { api } }: CopiedOrders, name: string, originName: string): Promise<void> {
-  const [mirror, origin] = [await api.streamInfo(name), await api.streamInfo(originName)];
+  const mirror = await api.streamInfo(name);
+  const origin = await api.streamInfo(originName);
   assert.equal(mirror.state.last_seq, origin.state.last_seq);
   assert.equal(await differingSequence(api, { mirror, origin }, 128), undefined);
 }

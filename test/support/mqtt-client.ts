@@ -68,7 +68,8 @@ export class MqttClient implements AsyncDisposable {
   }
 
   #take(first: number, body: Buffer): void {
-    const [type, qos] = [first >> 4, (first >> 1) & 3];
+    const type = first >> 4;
+    const qos = (first >> 1) & 3;
     if (type === Packet.publish) {
       const at = 2 + body.readUInt16BE(0);
       this.received.push(body.subarray(qos > 0 ? at + 2 : at).toString());

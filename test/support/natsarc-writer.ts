@@ -13,7 +13,8 @@ const encoder = new TextEncoder();
 
 /** One entry of a NATSARC1 archive, for tests. */
 export function entryV2({ name = "", sequence = 0, time = 0n, headers = "", payload = "" }: TestEntryV2): Uint8Array {
-  const [nameBytes, headerBytes] = [encoder.encode(name), encoder.encode(headers)];
+  const nameBytes = encoder.encode(name);
+  const headerBytes = encoder.encode(headers);
   const body = typeof payload === "string" ? encoder.encode(payload) : payload;
   const head = [nameBytes.length, headerBytes.length, body.length] as const;
   const numbers = [

@@ -12,7 +12,8 @@ export const pagesOf =
   };
 
 function firstIndex(sorted: readonly StoredObject[], passes: (name: string) => boolean): number {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (passes((sorted[middle] as StoredObject).name)) high = middle;

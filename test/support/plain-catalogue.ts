@@ -57,7 +57,8 @@ export class PlainCatalogue implements Catalogue {
 
   /** Adds a snapshot that was made so many hours before `start`. Without `streams`, it has a new backup of one. */
   addSnapshot(age: number, fields: Partial<Snapshot> = {}): SnapshotName {
-    const [started, finished] = [hoursAgo(age), hoursAgo(age)];
+    const started = hoursAgo(age);
+    const finished = hoursAgo(age);
     const id = snapshotId(new Date(started), randomPart(fields.shard));
     const rest = { tool: "", server: "", unexpected: [], addedBytes: 0, streams: [entryOf("ORDERS", age)] };
     return nameOf(this.put(`snapshots/${id}`, { id, started, finished, ...rest, ...fields } satisfies Snapshot));

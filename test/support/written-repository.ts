@@ -104,7 +104,8 @@ export class WrittenRepository {
 
   /** Returns the object's name. `age`: in hours. */
   snapshot(age: number, streams: readonly StreamEntry[], fields: Partial<Snapshot> = {}): Promise<string> {
-    const [started, finished] = [hoursAgo(age), hoursAgo(age)];
+    const started = hoursAgo(age);
+    const finished = hoursAgo(age);
     const id = snapshotId(new Date(started), randomPart(fields.shard));
     const rest = { tool: "", server: "", unexpected: [], addedBytes: 0 };
     return this.repository.writeSnapshot({ id, started, finished, streams, ...rest, ...fields });
@@ -124,7 +125,8 @@ export class WrittenRepository {
     const content = Buffer.concat(
       sequences.map((sequence) => entryV2({ name: "a", sequence, time: 1n, payload: "x" })),
     );
-    const [first, last] = [Math.min(...sequences), Math.max(...sequences)];
+    const first = Math.min(...sequences);
+    const last = Math.max(...sequences);
     const name = this.repository.hash.ofSegment(content);
     return { content, name, first, last, firstTime: 0, messages: sequences.length, bytes: content.length };
   }

@@ -38,7 +38,8 @@ export async function benchLarge(version: string, relight: readonly string[]): P
     if (measured.code !== 0) throw new Error(`${args.join(" ")}: ${measured.said}`);
     report(`${server.version} ${title}`, [measured], []);
   };
-  const [bucket, stream] = [join(server.directory, "bucket"), join(server.directory, "pending")];
+  const bucket = join(server.directory, "bucket");
+  const stream = join(server.directory, "pending");
   const flags = ["-s", server.url, "--no-progress"];
   await run("keys: backup", "stream", "backup", "KV_large", bucket, ...flags);
   await run("keys: ls --limit 5", "archive", "ls", bucket, "--limit", "5");

@@ -27,7 +27,8 @@ export async function benchStreams(
     const backups: [Measured[], Measured[]] = [[], []];
     const skips: Measured[] = [];
     for (let round = 0; round < options.rounds; round++) {
-      const [own, peer] = [join(scratch, `relight-${round}`), join(scratch, `nats-${round}`)];
+      const own = join(scratch, `relight-${round}`);
+      const peer = join(scratch, `nats-${round}`);
       const ours = [...options.relight, "account"];
       const flags = ["-s", server.url, "--no-progress"];
       backups[0].push(await run([...ours, "backup", own, ...flags]));

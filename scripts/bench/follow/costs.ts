@@ -12,7 +12,8 @@ const mebibyte = 2 ** 20;
 
 /** The follower's share of a core during some seconds. */
 async function shareOf(site: Site, seconds: number): Promise<number> {
-  const [before, began] = [site.usage.cpu, performance.now()];
+  const before = site.usage.cpu;
+  const began = performance.now();
   await sleep(seconds * 1_000);
   return (1_000 * (site.usage.cpu - before)) / (performance.now() - began);
 }
@@ -28,7 +29,9 @@ export async function busy(kind: StoreKind, { rate, streams }: Traffic, seconds:
   using arrivals = new Arrivals(site);
   load.publish(rate);
   const share = await shareOf(site, seconds);
-  const [{ peak }, { perSecond }, snapshots] = [site.usage, load, site.snapshots - 1];
+  const { peak } = site.usage;
+  const { perSecond } = load;
+  const snapshots = site.snapshots - 1;
   const { starvedShare } = site;
   await site.kill();
   const lostMs = await arrivals.worstLossMs(load, streams);
@@ -109,7 +112,8 @@ export async function requests(): Promise<boolean> {
     };
     // From one snapshot to the next lies exactly one snapshot, and one merge.
     await snapshot(3);
-    const [before, began] = [all.length, performance.now()];
+    const before = all.length;
+    const began = performance.now();
     await snapshot(4);
     const everySeconds = (performance.now() - began) / 1_000;
     const kinds = all.slice(before).map(({ method, key, query }) => {

@@ -15,7 +15,9 @@ export async function moments(count: number, seconds: number): Promise<boolean> 
   await sleep(200);
   const writes: { readonly key: string; readonly value: string; readonly from: number; readonly to: number }[] = [];
   for (const until = Date.now() + seconds * 1_000; Date.now() < until; await sleep(randomInt(1, 20))) {
-    const [key, value, from] = [`k${randomInt(20)}`, randomInt(10) === 0 ? "" : `v${writes.length}`, Date.now()];
+    const key = `k${randomInt(20)}`;
+    const value = randomInt(10) === 0 ? "" : `v${writes.length}`;
+    const from = Date.now();
     await (value ? bucket.put(key, value) : randomInt(2) ? bucket.delete(key) : bucket.purge(key));
     writes.push({ key, value, from, to: Date.now() + 1 });
   }
@@ -23,7 +25,8 @@ export async function moments(count: number, seconds: number): Promise<boolean> 
   await site.kill();
   // At these times no write was under way, so the model is certain.
   const gaps = writes.flatMap(({ to }, index) => (to < (writes[index + 1]?.from ?? 0) ? index : []));
-  let [wrong, warned] = [0, 0];
+  let wrong = 0;
+  let warned = 0;
   for (let done = 0; done < count; done++) {
     const index = gaps[randomInt(gaps.length)] as number;
     const at = new Date(randomInt(writes[index]?.to ?? 0, writes[index + 1]?.from ?? 0));

@@ -21,7 +21,9 @@ const maxUnacknowledged = 4_000;
 
 const socket = connect({ port, host: "127.0.0.1", noDelay: true }).setEncoding("latin1");
 let pace = { perSecond: 0, since: 0, from: 0 };
-let [count, answers, rest] = [0, 0, ""];
+let count = 0;
+let answers = 0;
+let rest = "";
 
 function send(): void {
   const now = clockMs();

@@ -102,7 +102,9 @@ async function warmUp(bench: Bench, version: string): Promise<void> {
 }
 
 function report(bench: Bench, job: string, { ours, released, cli, restic }: Turns, goal: number | undefined): void {
-  const [own, peer, second] = [middle(ours, "seconds"), middle(cli, "seconds"), middle(restic, "seconds")];
+  const own = middle(ours, "seconds");
+  const peer = middle(cli, "seconds");
+  const second = middle(restic, "seconds");
   bench.print("  restic", second, "s");
   const what = `${job}, ${bench.size / 1e6} M`;
   const server = middle(ours, "serverCpu") / middle(cli, "serverCpu");

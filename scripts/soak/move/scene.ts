@@ -104,7 +104,8 @@ export class Scene implements AsyncDisposable {
   async measure(name: string, act: () => Promise<void>): Promise<void> {
     const began = performance.now();
     await act();
-    const [ended, seconds] = [performance.now(), secondsSince(began)];
+    const ended = performance.now();
+    const seconds = secondsSince(began);
     const all = [...this.applications.traffic];
     const idle = (): readonly string[] =>
       all

@@ -66,7 +66,8 @@ const findParents = (keys: KeyTree, plainName: string): readonly string[] =>
 function differByOneTypo(first: string, second: string): boolean {
   let common = 0;
   while (common < first.length && first[common] === second[common]) common++;
-  const [a, b] = [first.slice(common), second.slice(common)];
+  const a = first.slice(common);
+  const b = second.slice(common);
   const isSwap = a[0] === b[1] && a[1] === b[0] && a.slice(2) === b.slice(2);
   return isSwap || a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1);
 }

@@ -1,5 +1,6 @@
 // Characters of Unicode's private use area, which stand in for the braces of a variable while YAML is parsed.
-const [open, close] = ["\ue000", "\ue001"];
+const open = "\ue000";
+const close = "\ue001";
 
 /** Hides the braces of variables, which YAML takes for its own in `[${A}, ${B}]`. Offsets stay as they are. */
 export const hideBraces = (text: string): string => text.replace(/\$\{(\w[^{}\n]{0,500})\}/g, `$$${open}$1${close}`);

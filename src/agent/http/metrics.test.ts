@@ -23,7 +23,8 @@ it("counters start at 0, even before the repository is open", async () => {
 });
 
 it("counters and the result of a reload survive the restart of the agent's loop", async () => {
-  const [view, processMetrics] = [await emptyView(), new ProcessMetrics()];
+  const view = await emptyView();
+  const processMetrics = new ProcessMetrics();
   processMetrics.recordJob("backup", 1, false);
   assert.match(await scrape(view, processMetrics), /^relight_config_last_reload_successful 1$/m);
   processMetrics.recordReloadFailure();

@@ -73,7 +73,8 @@ export const knock = (receiver: Receiver, call: Pick<Call, "followsAll" | keyof 
 export const wordIn = ({ reason }: Answer): string | undefined => /^[a-z]+(?:_[a-z]+){1,6}$/.exec(reason)?.[0];
 
 function refusal(answer: Answer, redirect: URL | null): RelightError {
-  const [{ status }, word] = [answer, wordIn(answer)];
+  const { status } = answer;
+  const word = wordIn(answer);
   const refused = (meaning: string, hint: string): RelightError =>
     new RelightError("CONNECT_FAILED", `HTTP ${status}${word ? ` (${word})` : ""}${meaning}`, {
       hint,

@@ -45,7 +45,8 @@ export function editedManifest(input: EditedManifestInput): Manifest {
     content: archiveFacts(report),
     consumers: report.consumers.map(({ name, config: consumer, state }): ManifestConsumer => {
       const none = { consumer: 0, stream: 0 };
-      const [delivered, floor] = [state?.delivered ?? none, state?.ackFloor ?? none];
+      const delivered = state?.delivered ?? none;
+      const floor = state?.ackFloor ?? none;
       return {
         name,
         config: consumer,

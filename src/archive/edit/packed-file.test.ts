@@ -22,7 +22,9 @@ const inFile = (
   run: (file: PackedFile, pipe: ReturnType<typeof createPipe>, path: string, counters: Int32Array) => void,
 ) =>
   inTemporaryDirectory(async (directory) => {
-    const [path, pipe, counters] = [join(directory, "archive"), createPipe(), new Int32Array(EditCounter.size)];
+    const path = join(directory, "archive");
+    const pipe = createPipe();
+    const counters = new Int32Array(EditCounter.size);
     const file = new PackedFile(path, Kernels.create(), { pipe, format }, counters);
     try {
       run(file, pipe, path, counters);

@@ -34,7 +34,9 @@ const bySize = (a: Run, b: Run): number => b.last - b.first - (a.last - a.first)
 
 /** Finds the gaps of an archive. Pure. */
 export function findArchiveGaps({ live, lastSequence, gone, format }: ArchiveReport): Gaps {
-  let [count, sequences, before] = [0, 0, 0];
+  let count = 0;
+  let sequences = 0;
+  let before = 0;
   const largest: Run[] = [];
   const add = (first: number, last: number): void => {
     if (before === 0 || last < first) return;

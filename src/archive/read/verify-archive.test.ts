@@ -10,7 +10,9 @@ import { editArchive } from "../edit/edit-archive.ts";
 import { readBackup } from "../read-backup.ts";
 import { type ArchiveVerdict, verifyArchive } from "./verify-archive.ts";
 
-const [first, second, third] = [blk(1, range(1, 40)), blk(2, range(41, 50)), blk(3, range(51, 90))];
+const first = blk(1, range(1, 40));
+const second = blk(2, range(41, 50));
+const third = blk(3, range(51, 90));
 
 /** A backup like those of the `nats` CLI: the state from the start of the snapshot is next to the archive. */
 async function verdictOf(

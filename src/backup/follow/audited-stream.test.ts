@@ -107,7 +107,8 @@ describe("the purges of one stream", () => {
 it("the outbox retries with backoff, and keeps a stream waiting until a later backup has stored it", async () => {
   const clock = new TestClock();
   const written: AuditEvent[] = [];
-  let [attempts, warnings] = [0, 0];
+  let attempts = 0;
+  let warnings = 0;
   const outbox = new AuditOutbox({
     clock,
     write: async (events) => {

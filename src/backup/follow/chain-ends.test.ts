@@ -114,7 +114,8 @@ it(
 
 /** Reads the stream now, under a time that is 4 s ahead. Returns a function that lets the backup end. */
 async function beginLaterDatedBackup(story: RepositoryStory): Promise<() => ReturnType<RepositoryStory["backUp"]>> {
-  const [hasRead, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const hasRead = Promise.withResolvers<void>();
+  const mayEnd = Promise.withResolvers<void>();
   const slow = watchedStore(story.store, async ({ kind, name }, work) => {
     if (kind === "put" && name.startsWith("packs/")) await Promise.all([hasRead.resolve(), mayEnd.promise]);
     return await work();
@@ -176,7 +177,8 @@ describe("a backup beside a follower", { concurrency: true }, () => {
         await following.interrupted("S");
         await createStream(server.nc, config);
         await story.publish("S", 10);
-        const [began, startTime] = [performance.now(), new Date()];
+        const began = performance.now();
+        const startTime = new Date();
         const finish = await beginLaterDatedBackup(story);
         await story.publish("S", 10);
         // A slow machine must not give this backup the later time.

@@ -77,7 +77,8 @@ export class Chains {
   waitingIn(isMeant: (account: FollowedAccount) => boolean): readonly WaitingStream[] {
     return [...this.#accounts].flatMap(([account, owner]) =>
       (isMeant(owner) ? owner.withoutChain : []).flatMap((stream) => {
-        const [chain, info] = [owner.streams.get(stream), owner.infoOf(stream)];
+        const chain = owner.streams.get(stream);
+        const info = owner.infoOf(stream);
         if (chain ? !Number.isFinite(this.#known.get(chain)?.storedAt) : !info) return [];
         const isNew = info !== undefined && info.created !== chain?.info.created;
         const bytes = Math.min(info?.state.bytes ?? Infinity, isNew ? Infinity : (chain?.feed.backlog.bytes ?? 0));

@@ -318,7 +318,8 @@ export class FollowedAccount {
   async #step(stream: FollowedStream): Promise<void> {
     const { name } = stream.info.config;
     while (stream.isDue && this.#options.servers.has(this.session)) {
-      const [ticks, isTailed] = [this.#ticks, this.#tailed.has(stream)];
+      const ticks = this.#ticks;
+      const isTailed = this.#tailed.has(stream);
       const began = this.#clock.monotonic();
       const error = await stream.step(this.session, isTailed || this.#pace.quietTicks === 1);
       this.standing.stepped(stream, began, error);

@@ -201,14 +201,17 @@ export class FollowedStream {
     const { now } = this.#context;
     // The consumers were asked before the stream, so none of them is ahead of it.
     const { news } = this.consumers;
-    const [read, askedMs, takenAt] = [this.#buffer.last, this.#clock.now(), now()];
+    const read = this.#buffer.last;
+    const askedMs = this.#clock.now();
+    const takenAt = now();
     const { name, num_replicas = 1 } = this.info.config;
     const asked = await askLeader(this.#clock, session, name, isUrgent && num_replicas > 1);
     this.#check(session, asked, read);
     if (this.feed.needsProof) this.#live.doubt();
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
     const { info } = look;
-    const [from, to] = [earliestTime(info, askedMs, this.#clock), latestServerTime(info, this.#clock)];
+    const from = earliestTime(info, askedMs, this.#clock);
+    const to = latestServerTime(info, this.#clock);
     this.#serverAheadMs = to - askedMs;
     this.#check(session, info, read);
     const hasSameEnd = this.#buffer.last === this.#live.through && hasSame(info, this.info, ["last_seq", "last_ts"]);

@@ -33,7 +33,8 @@ const patienceMs = 300;
 /** A backup waits at most this long in each second, so that it ends even if the log never rests. */
 const precedenceMs = 600;
 /** Up to this many streams are also listed between two ticks. A request costs as much as some streams. */
-const [maxGlanced, streamsPerRequest] = [100, 10];
+const maxGlanced = 100;
+const streamsPerRequest = 10;
 /** From the signal until the last changes must be read, and be stored. A container is killed after 10 s. */
 const endMs = { patient: { read: 5_500, stored: 7_000 }, brief: { read: 2_000, stored: 4_000 } };
 const notesMs = 1_000;

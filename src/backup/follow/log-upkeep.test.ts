@@ -48,7 +48,8 @@ describe("merging, retention and copies of the log", () => {
       Array.fromAsync(times, async (at) => [await momentOf(from, "S", at), await momentOf(from, "KV_B", at)]);
     const moments = await read(repository);
     for (const [index, at] of times.entries()) {
-      const [stream, values] = [await momentOf(repository, "S", at), await momentOf(repository, "KV_B", at)];
+      const stream = await momentOf(repository, "S", at);
+      const values = await momentOf(repository, "KV_B", at);
       const round = at ? index : 13;
       assert.deepEqual([stream.messages.length, values.messages], [10 + 10 * round, [`${round} $KV.B.k ${round}`]]);
       assert.deepEqual([...stream.warnings, ...values.warnings], []);

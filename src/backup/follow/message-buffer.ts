@@ -85,7 +85,9 @@ export class MessageBuffer {
 
   /** Empties the buffer into a segment. */
   cut(): CutMessages {
-    const [after, came, content] = [this.#after, new SequenceRanges(), this.#entries.take()];
+    const after = this.#after;
+    const came = new SequenceRanges();
+    const content = this.#entries.take();
     this.#after = this.last;
     if (content.length === 0) return { after, came, segments: [], marks: [] };
     const outline = new OutlineBuilder();

@@ -81,7 +81,8 @@ describe("a follower whose snapshot of a new stream does not get on", () => {
   it("FO-23, FO-24: follows a purged stream meanwhile, and names the new one at its end", async () => {
     await using story = await startWith("SMALL");
     const { nc } = story.server;
-    const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const reached = Promise.withResolvers<void>();
+    const released = Promise.withResolvers<void>();
     let filled: Promise<unknown> | undefined;
     await using follower = follow(story, async ({ name, bytes }, work) => {
       await filled;

@@ -2,7 +2,8 @@ import type { Context } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inTurns, type Turns } from "../../system/in-parallel.ts";
 
-const [kib, mib] = [1024, 1024 * 1024];
+const kib = 1024;
+const mib = 1024 * 1024;
 /** By how much a reading makes the server send at once. Small ones have their own turns, so they never queue behind a flood. */
 const sizes = [
   { upToBytes: 64 * kib, concurrency: 128, turnBytes: mib },

@@ -6,7 +6,8 @@ type WithState = Pick<StreamInfo, "state">;
 /** It runs for every stream of every list, and takes a fraction of the time of `isDeepStrictEqual`. */
 export function isSameResponse(one: unknown, other: unknown): boolean {
   if (typeof one !== "object" || typeof other !== "object" || !one || !other) return one === other;
-  const [a, b] = [one as Record<string, unknown>, other as Record<string, unknown>];
+  const a = one as Record<string, unknown>;
+  const b = other as Record<string, unknown>;
   let keys = 0;
   for (const key in a) {
     keys++;

@@ -29,7 +29,8 @@ export interface KeyCount {
 type Reader = Pick<Session, "api" | "dedicate">;
 
 /** A larger bucket is read only once its count may be off by this share, so that a backup costs what has changed. */
-const [smallMessages, maxError] = [2_000, 0.05];
+const smallMessages = 2_000;
+const maxError = 0.05;
 
 /** Whether its keys are counted. A mirror only follows its origin. Pure. */
 export const hasKeys = ({ config }: Pick<StreamInfo, "config">): boolean =>
@@ -46,7 +47,9 @@ export async function countKeys(
   { info, live, segments, isExact }: Pick<CurrentStream, "info" | "segments"> & Partial<CurrentStream> & Exactness,
 ): Promise<KeyCount> {
   const { config, state } = info;
-  const [since, subjects, before] = [known?.through ?? 0, state.num_subjects ?? 0, known ? markersOf(known) : 0];
+  const since = known?.through ?? 0;
+  const subjects = state.num_subjects ?? 0;
+  const before = known ? markersOf(known) : 0;
   const fresh = segments && live && deletionsAfter(segments, live, since);
   const through = Math.max(state.last_seq, live?.last ?? 0);
   if (bucketKind(config) === "objects") {

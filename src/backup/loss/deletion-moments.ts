@@ -24,7 +24,9 @@ export function momentsBefore(timesMs: readonly number[]): readonly string[] {
 /** A burst is a run of deletions at `factor` times the average rate, or faster. `times`: ascending. */
 function beginningOfBurst(times: readonly number[], factor: number): number | undefined {
   const stepMs = ((times.at(-1) ?? 0) - (times[0] ?? 0)) / times.length / factor;
-  let [start, most, found] = [0, 0, times[0]];
+  let start = 0;
+  let most = 0;
+  let found = times[0];
   for (const [at, time] of times.entries()) {
     if (time - (times[start] as number) > (at - start) * stepMs) start = at;
     else if (at - start > most) [most, found] = [at - start, times[start]];

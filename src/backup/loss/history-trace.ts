@@ -23,7 +23,8 @@ export function isSameHistory(one: HistoryTrace | null, other: HistoryTrace | nu
     const same = timeOf(early.firstTime);
     return same === null ? null : same === first;
   }
-  const [from, to] = [timeOf(early.firstTime), timeOf(early.lastTime)];
+  const from = timeOf(early.firstTime);
+  const to = timeOf(early.lastTime);
   return from === null || to === null ? null : from <= first && first <= to;
 }
 
@@ -33,7 +34,8 @@ export function isSameHistory(one: HistoryTrace | null, other: HistoryTrace | nu
  */
 export function reusesSequences(stream: HistoryTrace | null, backup: HistoryTrace | undefined): boolean {
   if (!stream?.messages || !backup?.messages || stream.firstSeq > backup.lastSeq) return false;
-  const [first, last] = [timeOf(stream.firstTime), timeOf(backup.lastTime)];
+  const first = timeOf(stream.firstTime);
+  const last = timeOf(backup.lastTime);
   return first !== null && last !== null && first > last + sameMomentMs;
 }
 

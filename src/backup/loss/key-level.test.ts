@@ -7,7 +7,8 @@ import { type Counted, firstLevel, nextLevel } from "./key-level.ts";
 function reports(levels: readonly number[], { everyMs = 300_000, byClients = true } = {}): readonly string[] {
   const timeOf = (at: number): string => new Date(at * everyMs).toISOString();
   const countAt = (at: number): Counted => {
-    const [keys = 0, before = 0] = [levels[at], levels[at - 1]];
+    const keys = levels[at] ?? 0;
+    const before = levels[at - 1] ?? 0;
     const deletions = byClients ? Math.max(0, before - keys) : 0;
     return { keys, deletions, markers: { all: 0, fresh: 0 }, error: 0, through: at, at: timeOf(at) };
   };

@@ -61,7 +61,8 @@ const rollupsAmong = (segments: readonly Segment[], live: SequenceRanges): reado
 
 /** A subject that gets a new message never vanishes by that. `explained`: how many others can have. */
 function lostSubjects({ known, info, live }: StreamChange, explained: number): readonly Shortfall[] {
-  const [before, now] = [known.state.num_subjects, info.state.num_subjects];
+  const before = known.state.num_subjects;
+  const now = info.state.num_subjects;
   const areOfThen = known.state.last_seq === known.through && info.state.messages === live.count;
   return before === undefined || now === undefined || !areOfThen
     ? []
@@ -99,7 +100,9 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   // The chunks of a replaced object that had been renamed are stored before another description.
   const misplaced = touched.filter(({ isPut }) => !isPut).length - others.filter(({ isPut }) => !isPut).length;
   const goneNames = new Set<number>();
-  let [withoutChunks, withoutName, messages] = [0, 0, 0];
+  let withoutChunks = 0;
+  let withoutName = 0;
+  let messages = 0;
   for (const { sequence, subject, isPut, after, runFirst } of others) {
     const isGone = gone.has(sequence);
     // A backup that read on can have chunks of replaced objects, which also precede a gap.

@@ -78,7 +78,8 @@ export async function writeAgain(
   segments: readonly Segment[],
   witness?: MessageSink,
 ): Promise<readonly Segment[] | undefined> {
-  const [first, last] = [(segments[0] as Segment).first, (segments.at(-1) as Segment).last];
+  const first = (segments[0] as Segment).first;
+  const last = (segments.at(-1) as Segment).last;
   const store = new SegmentStore(run.survivors, repository.hash, { known: [] });
   const sink = {
     messages: (batch: EntryBatch) => {

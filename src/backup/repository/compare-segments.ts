@@ -148,7 +148,8 @@ export class SegmentComparer implements SegmentComparison {
     for (const content of contents) {
       this.#reader.read(content, (batch) => {
         for (let row = 0; row < batch.count; row++) {
-          const [sequence, time] = [batch.rows.sequence[row] as number, batch.rows.timestamp[row] as bigint];
+          const sequence = batch.rows.sequence[row] as number;
+          const time = batch.rows.timestamp[row] as bigint;
           runs.push({ first: sequence, last: sequence, time, name: hashMessage(batch, row, this.#repository.hash) });
         }
       });

@@ -34,7 +34,8 @@ async function deleteBefore(request: number, create: (typeof buckets)[string], i
   for (let name = 0; name < 30; name++) await bucket.put(`${name}`, "value");
   await story.backUp();
   const before = await bucket.read();
-  let [deleted, requests] = [0, 0];
+  let deleted = 0;
+  let requests = 0;
   while (deleted < 12) await bucket.delete(`${++deleted}`);
   const send = session.api.request.bind(session.api);
   let writing: Promise<unknown> = Promise.resolve();

@@ -26,7 +26,8 @@ function clientOf({ server: { nc, session } }: RepositoryStory, name: string) {
   };
   /** The steps of an object store's client. Without chunks, it deletes the object. */
   const put = async (object: string, chunks = 3): Promise<void> => {
-    const [old, next] = [chunksOf.get(object), `C.${randomUUID()}`];
+    const old = chunksOf.get(object);
+    const next = `C.${randomUUID()}`;
     chunksOf.set(object, next);
     await send(next, chunks);
     await send(`M.${object}`, 1, 100, rollup);

@@ -19,7 +19,8 @@ function play(backups: number, kib: number, ratio: number): { maxPacks: number; 
     });
   };
   const segments: Segment[] = [];
-  let [rewritten, maxPacks] = [0, 0];
+  let rewritten = 0;
+  let maxPacks = 0;
   for (let run = 0; run < backups; run++) {
     for (const group of planSegmentMerges(segments, SequenceRanges.from([[1, backups * kib]]), () => true)) {
       const [first, last] = [group.segments[0], group.segments.at(-1)] as [Segment, Segment];

@@ -96,7 +96,8 @@ async function backUp(earlier: readonly Write[], before: readonly Write[], durin
   for (const one of earlier) store.write(one);
   const known = store.written.length;
   for (const one of before) store.write(one);
-  const [atStart, through] = [[...store.messages], store.written.length];
+  const atStart = [...store.messages];
+  const through = store.written.length;
   const versions = new ObjectVersions();
   kernels.reset();
   const batcher = new EntryBatcher(kernels, (batch) => versions.messages(batch));

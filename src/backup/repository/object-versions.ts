@@ -40,7 +40,8 @@ export class ObjectVersions {
 
   messages({ kernels, rows, count }: EntryBatch): void {
     for (let row = 0; row < count; row++) {
-      const [at, sequence] = [rows.offset[row] as number, rows.sequence[row] as number];
+      const at = rows.offset[row] as number;
+      const sequence = rows.sequence[row] as number;
       const subject = Buffer.from(kernels.bytes.buffer, at, rows.nameLength[row]).toString();
       const [root, bucket, kind] = subject.split(".");
       if (kind === "C") this.#chunksOf(subject).push(sequence);

@@ -99,7 +99,8 @@ for (const version of testedVersions(["2.10"], "2.11", "2.12", "2.14")) {
 
     it("leave the server free for deletions and other snapshots while the store hangs", widens, async () => {
       const exact = await state();
-      const [hangs, goesOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const hangs = Promise.withResolvers<void>();
+      const goesOn = Promise.withResolvers<void>();
       const room = (): Promise<void> => {
         hangs.resolve();
         return goesOn.promise;

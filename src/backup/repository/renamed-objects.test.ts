@@ -40,7 +40,8 @@ for (const [client, rollsUp] of [
   it(`RP-45: renames by ${client} are no loss in a small store, also of links`, widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc } = story.server;
-    const [pair, links] = [await RawObjectStore.create(nc, "pair"), await RawObjectStore.create(nc, "links")];
+    const pair = await RawObjectStore.create(nc, "pair");
+    const links = await RawObjectStore.create(nc, "links");
     for (const name of "ab") await pair.put(name, "content");
     await pair.rename("a", "a", { rollsUp });
     await pair.rename("b", "b2", { rollsUp });
@@ -63,7 +64,8 @@ for (const [client, rollsUp] of [
       async () => {
         await using story = await RepositoryStory.start("2.15");
         const { nc } = story.server;
-        const [each, bulk] = [await RawObjectStore.create(nc, "each"), await RawObjectStore.create(nc, "bulk")];
+        const each = await RawObjectStore.create(nc, "each");
+        const bulk = await RawObjectStore.create(nc, "bulk");
         for (let name = 0; name < 10; name++) {
           for (const store of [each, bulk]) await store.put(`upload${name}`, "content");
           await each.rename(`upload${name}`, `old${name}`, { rollsUp });

@@ -74,7 +74,8 @@ describe("a repack", () => {
       const old = await buildReleased(release, server.path("release"));
       const { identity = "", recipient } = await newKeyPair();
       await writeFile(server.path("identity"), identity);
-      const [source, copy] = [server.path("source"), server.path("copy")];
+      const source = server.path("source");
+      const copy = server.path("copy");
       const run = async (program: string | undefined, place: string, ...words: readonly string[]): Promise<void> => {
         const key = words[0] === "init" ? ["--recipient", recipient] : ["--identity", server.path("identity")];
         const { code, stdout, stderr } = await startRelight(server.directory, [...words, "-r", place, ...key], program)

@@ -3,7 +3,8 @@ import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import { hasTurn, isOldEnough } from "./repack-turn.ts";
 
-const [minute, day] = [60_000, 86_400_000];
+const minute = 60_000;
+const day = 86_400_000;
 const withinMs = 7 * day;
 const packs = Array.from({ length: 2_000 }, (_, index) => createHash("md5").update(String(index)).digest("hex"));
 

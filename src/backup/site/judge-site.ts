@@ -104,7 +104,8 @@ async function judgeComeback(
   // A hub and its leaf nodes are one site, whichever of them a backup connects to.
   const stays = site.stays.filter(({ servers }) => servers.some(({ domain }) => domain === live[0]?.domain));
   const at = await earlierStay(stays, live, evidence, kinship);
-  const [own, next] = [stays[at], stays[at + 1]];
+  const own = stays[at];
+  const next = stays[at + 1];
   if (own === undefined || next === undefined) return undefined;
   const [earlier, later] = [stays.slice(0, at), stays.slice(at + 1)].map((some) => serversOf({ stays: some }));
   const cameBetween = own.isRestored || shareProcess(earlier ?? [], later ?? []);

@@ -132,7 +132,8 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
 /** Whether more speaks for the servers' being the matched site than what they have in common with `named` too. */
 function isSurely({ site, kinship }: Match, named: KnownSite, servers: readonly SeenServer[]): boolean {
   if (kinship === undefined || isRelated(kinship)) return true;
-  const [ofSite, ofNamed] = [serversOf(site), serversOf(named)];
+  const ofSite = serversOf(site);
+  const ofNamed = serversOf(named);
   return compareNames(ofSite, servers) === "same" && compareNames(ofNamed, servers) !== "same";
 }
 

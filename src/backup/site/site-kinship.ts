@@ -60,7 +60,9 @@ export async function siteLineage(
   const since = restoresSince(restores);
   const restored = new Set(restores.map(keyOf));
   const relations: Relation[] = [];
-  let [hasStrangers, lacksSome, isInPlace] = [false, false, false];
+  let hasStrangers = false;
+  let lacksSome = false;
+  let isInPlace = false;
   let sharedUntil = 0;
   const clusters = new Set(repository.site?.stays.at(-1)?.servers.map(({ cluster }) => cluster));
   for (const one of accounts) {
@@ -125,7 +127,8 @@ async function byProcesses(
   // Leaf nodes and clusters behind gateways answer too, and may be sites of their own.
   const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
     servers.filter(({ cluster }) => cluster === own.cluster).map(({ id }) => id);
-  const [current, left] = [idsIn(currentServers(site)), idsIn(site.left ?? [])];
+  const current = idsIn(currentServers(site));
+  const left = idsIn(site.left ?? []);
   const running = current.length + left.length > 0 ? await live.runningServers(current) : [];
   if (running.some((id) => current.includes(id))) return { isSameCluster: true };
   return running.some((id) => left.includes(id)) ? { isLeftCluster: true } : {};

@@ -22,7 +22,8 @@ export function withStay(stays: readonly Stay[], now: Stay, kinship: Kinship | u
 
 /** Whether a site's last stay is a new one, at another address and with no sign of the same cluster. Pure. */
 export function hasOtherServers(before: KnownSite, now: KnownSite): boolean {
-  const [former, present] = [currentServers(before), currentServers(now)];
+  const former = currentServers(before);
+  const present = currentServers(now);
   const isUnknown = former.every(({ addresses }) => addresses.length === 0);
   const isNearby = shareProcess(former, present) || sharePlace(former, present);
   return !isUnknown && !isNearby && former[0]?.domain === present[0]?.domain;
@@ -35,7 +36,8 @@ function fewer(stays: readonly Stay[]): readonly Stay[] {
     const next = stays[index + 1]?.servers ?? [];
     return shareAddress(servers, next) && compareNames(servers, next) !== "different";
   });
-  const [before, after] = [stays[at], stays[at + 1]];
+  const before = stays[at];
+  const after = stays[at + 1];
   return before && after ? stays.toSpliced(at, 2, { ...after, since: before.since }) : stays.slice(1);
 }
 

@@ -85,7 +85,8 @@ describe("a backup is complete", () => {
   });
 
   it("with a note if the server has lost the end of the stream", () => {
-    const [before, after] = [info(0, 101, 100), info(0, 0, 0)];
+    const before = info(0, 101, 100);
+    const after = info(0, 0, 0);
     const verdict = evaluateBackup({ before, after, state: after.state, report: report([], 0) });
     assert.ok(verdict.complete, verdict.problems.join());
     assert.match(verdict.notes.join(), /had reached sequence 100, but its snapshot ends at 0/);

@@ -42,7 +42,8 @@ export function streamMovements(before: StreamInfo, after: StreamInfo): StreamMo
         : `${countText(removed, "message")} removed by limits, acks, deletes or a purge${where}`,
     });
   }
-  const [leaderBefore, leaderAfter] = [before.cluster?.leader, after.cluster?.leader];
+  const leaderBefore = before.cluster?.leader;
+  const leaderAfter = after.cluster?.leader;
   if (leaderBefore !== leaderAfter) {
     movements.push({
       kind: "leader",

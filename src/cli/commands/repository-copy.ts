@@ -51,7 +51,8 @@ export function registerCopy(parent: Command): void {
         const { copySite, otherNameText } = await import("../../maintenance/copy/copy-sites.ts");
         const { holdsText, otherSitesText } = await import("../../maintenance/copy/not-copied.ts");
         const { copyRecordedPolicy } = await import("../../maintenance/retention/recorded-policy.ts");
-        const [{ whole, sites }, target] = [await openSites(flags), await openTarget(flags)];
+        const { whole, sites } = await openSites(flags);
+        const target = await openTarget(flags);
         if (target.config.encryption === "none" && sites[0]?.config.encryption !== "none")
           warnOnce(`${target.store.address} is not encrypted, so the copied snapshots will be stored unencrypted`);
         const progress = showProgress();

@@ -54,7 +54,8 @@ export function registerWeb(parent: Command): void {
         const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
         const { readAccess, requireSecureAccess } = await import("../../web/server/access/access-settings.ts");
         checkSiteFlags(command, { isWhole: true });
-        const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
+        const listen = listenAddress(flags.listen);
+        const access = await readAccess(flags);
         requireSecureAccess(listen.host, access);
         const repository = await openRepositoryFromFlags(flags, { wrap: readOnlyStore });
         const { passwordFile, passwordCommand, identity } = flags;

@@ -114,7 +114,8 @@ const archive = /\.(?:tgz|s2)$/;
  */
 export function findBackupPaths(typed: string): readonly (readonly [path: string, about: string])[] | undefined {
   const slash = typed.lastIndexOf("/") + 1;
-  const [parent, name] = [typed.slice(0, slash), typed.slice(slash)];
+  const parent = typed.slice(0, slash);
+  const name = typed.slice(slash);
   const directory = parent.replace(/^~(?=\/)/, homedir()) || ".";
   const entries = entriesOf(directory);
   if (name === "" && entries.some((entry) => backupFile.test(entry.name))) return [];

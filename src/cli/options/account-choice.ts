@@ -8,7 +8,9 @@ const accountKeys = ["context", "creds", "user", "token", "nkey", "jwt", "jsDoma
 
 /** How a restore's account was chosen. A server's address chooses one only if no other source supplies the user. */
 export function accountChoiceOf(command: Command): AccountChoice {
-  const [typed, variables, merged] = [typedConnection(command), connectionFromVariables(), connectionFlags(command)];
+  const typed = typedConnection(command);
+  const variables = connectionFromVariables();
+  const merged = connectionFlags(command);
   if (command.getOptionValue("mapAccount") || namesAccount(typed)) return "flag";
   const usesSelectedContext = merged.context === undefined && selectedContext(process.env) !== undefined;
   const hasUser = usesSelectedContext || namesAccount(merged) || namesAccount(variables);

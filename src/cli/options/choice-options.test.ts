@@ -9,7 +9,8 @@ import { choicesIn, choiceWords } from "./choice-options.ts";
 it("every command that restores takes each flag of its table, and makes the same choice of it", () => {
   const commands = new Map(everyCommand(buildProgram()).map((command) => [commandPath(command), command]));
   for (const path of ["restore", "undo", "stream restore", "account restore", "cluster apply"]) {
-    const [command, table] = [commands.get(path)!, path === "cluster apply" ? flagsOfRecoveries : flagsOfRestores];
+    const command = commands.get(path)!;
+    const table = path === "cluster apply" ? flagsOfRecoveries : flagsOfRestores;
     const words = Object.values(table).flatMap(([key]) => {
       const { name, value, choices } = flagDeclarations[key];
       return value ? [name, choices?.[0] ?? "3"] : name;

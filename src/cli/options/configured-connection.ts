@@ -101,7 +101,8 @@ function applyChoice(
   for (const key of ["context", "creds"] as const) {
     if (choice.suggestsUser && connection[key]) command.setOptionValueWithSource(key, connection[key], "implied");
   }
-  const [configured, typed] = [userFlags(further), accountFlags(command)];
+  const configured = userFlags(further);
+  const typed = accountFlags(command);
   for (const key of ["accountContext", "accountCreds"] as const) {
     if (configured[key]) command.setOptionValue(key, [...new Set([...configured[key], ...(typed[key] ?? [])])]);
   }

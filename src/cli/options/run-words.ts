@@ -53,7 +53,8 @@ export function accountRestoreArgs(
   const { subject, subjectMap, firstSeq, lastSeq, as } = flags;
   const { ifExists, replicas, cluster, tags: tag, storage, liftMaxAge } = choicesOf(flags);
   const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, firstSeq, lastSeq, as, liftMaxAge];
-  const [typed, moving] = [typedTimes(snapshot), movingTimes(snapshot)];
+  const typed = typedTimes(snapshot);
+  const moving = movingTimes(snapshot);
   const keyWith = (times: Times): string => {
     const fixed = new Map(Object.keys(moving).map((name) => [typed[name], times[name]]));
     const write = (word: string): string => fixed.get(word) ?? word;

@@ -49,7 +49,8 @@ export function collect(value: string, previous: readonly string[] | undefined):
  * one. Throws commander's InvalidArgumentError.
  */
 export function parseDurationFlag(text: string, usual: string | undefined): number {
-  const [ms, slip] = [parseSpan(text), ambiguousUnit(text)];
+  const ms = parseSpan(text);
+  const slip = ambiguousUnit(text);
   // Nobody waits for months where the default is less than a day.
   if (usual === undefined || slip?.unit !== "M" || (parseSpan(usual) >= dayMs && slip.count <= 12)) return ms;
   throw new InvalidArgumentError(`This value means ${durationWords(ms)}; ${slip.advice}.`);

@@ -30,7 +30,8 @@ const maxShare = 0.4;
 export function measureColumns(columns: readonly Column[], rows: Rows): readonly SizedColumn[] {
   return columns.map((column, index) => {
     let width = Math.max(stringWidth(column.title), column.minWidth ?? 0);
-    let [numbers, texts] = [false, false];
+    let numbers = false;
+    let texts = false;
     for (const row of rows) {
       const cell = row[index] ?? "";
       width = Math.max(width, stringWidth(cell));

@@ -112,7 +112,8 @@ function streamsText({ streams }: SitePlan): string {
   const count = (action: string): number => streams.filter((one) => one.action === action).length;
   const sent = streams.filter(isSent);
   const times = sent.map(({ asOf }) => asOf).sort();
-  const [first, last] = [timeText(times[0] ?? ""), timeText(times.at(-1) ?? "")];
+  const first = timeText(times[0] ?? "");
+  const last = timeText(times.at(-1) ?? "");
   const copies = sent.filter(({ origins }) => origins.length > 0).length;
   const head = `Streams:  ${counted([
     [count("create"), "to create"],

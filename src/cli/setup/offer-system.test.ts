@@ -29,7 +29,8 @@ describe("setup's question about all accounts", () => {
           `accounts { ${accounts.join("")} ADMIN { users: [{user: sys, password: p}] } }\nsystem_account: ADMIN`,
         );
         try {
-          const [server, context] = [`nats://${address}`, join(directory, "sys.json")];
+          const server = `nats://${address}`;
+          const context = join(directory, "sys.json");
           writeFileSync(context, JSON.stringify({ url: server, user: "sys", password: "p" }));
           return await offer({ server, user: "SHOP", password: "p" }, { "system context": context }, directory);
         } finally {

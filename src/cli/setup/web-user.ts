@@ -7,7 +7,8 @@ import { strongPassword } from "./try-answers.ts";
 
 /** Adds a user to the file `users`, with a new password in a file of its own. Says what it did. Throws FILE_SYSTEM. */
 export async function addWebUser(directory: string, name: string): Promise<string> {
-  const [users, passwordFile] = [join(directory, "users"), join(directory, `password-of-${encodeURIComponent(name)}`)];
+  const users = join(directory, "users");
+  const passwordFile = join(directory, `password-of-${encodeURIComponent(name)}`);
   const known = await readFile(users, "utf8").catch(() => "");
   if (known.trim() && readUsers(known, users).has(name)) return `user ${name} already exists in ${users}`;
   // An earlier run may have left the password.

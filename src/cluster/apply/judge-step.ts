@@ -85,7 +85,8 @@ function goneLacks(step: PlanStep, before: View, now: View): readonly string[] {
   const account = now.request.clusterState.later.accounts.find(({ name }) => name === step.target.account);
   if (account === undefined || !isKnown(account.inventory))
     return [`cannot list the streams of account ${step.target.account}`];
-  const [was, is] = [find(step, before)?.seen?.created, find(step, now)];
+  const was = find(step, before)?.seen?.created;
+  const is = find(step, now);
   // A controller has created it again. The restore merges with that one.
   const isOther = is !== undefined && is.leader !== null && is.seen?.created !== was && isStreamRecreated(is);
   return is === undefined || isOther ? [] : [`${keyOf(step)} still exists`];

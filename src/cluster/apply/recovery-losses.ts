@@ -107,7 +107,8 @@ export function recoveryLossReport(noted: Reports, missing: readonly string[], v
     .filter(({ kind, account, stream }) => kind !== "consumer-reset" && coverageOf(view, account, stream).released)
     .map(({ account, stream }) => streamKey(account, stream));
   for (const key of [...released.filter((one) => !noted.has(one)), ...missing]) {
-    const [account, stream] = [key.slice(0, key.lastIndexOf("/")), key.slice(key.lastIndexOf("/") + 1)];
+    const account = key.slice(0, key.lastIndexOf("/"));
+    const stream = key.slice(key.lastIndexOf("/") + 1);
     const backup = coverageOf(view, account, stream, "lost").backup ?? coverageOf(view, account, stream).backup;
     const { loss, owed } = view.memory.get(key) ?? {};
     if (loss && !owed && backup && !hasLostMessages(backup, loss)) {

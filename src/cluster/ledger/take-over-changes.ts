@@ -33,7 +33,8 @@ export async function takeOverChanges(repository: Repository, path: string): Pro
 
 /** The ledger after those changes, which are no losses. Pure. */
 export function withChanges(ledger: Ledger, { releases, restores, backedUp }: RecordedChanges): Ledger {
-  const [releasesOf, restoresOf] = [Map.groupBy(releases, keyOf), Map.groupBy(restores, keyOf)];
+  const releasesOf = Map.groupBy(releases, keyOf);
+  const restoresOf = Map.groupBy(restores, keyOf);
   const streams = ledger.streams.map((known) => {
     const key = keyOf({ account: known.account, stream: known.name });
     const released = withReleases(known, releasesOf.get(key) ?? [], backedUp.has(key));

@@ -25,7 +25,8 @@ export async function checkStreams(
   const memory = new Map(ledger.streams.map((known) => [streamKey(known.account, known.name), known]));
   const checks = new Map<ObservedStream, Known<StreamCheck>>();
   await inParallel(allStreams(probe), concurrency, async (seen) => {
-    const [known, account] = [memory.get(streamKey(seen.account, seen.name)), asked.get(seen.account)];
+    const known = memory.get(streamKey(seen.account, seen.name));
+    const account = asked.get(seen.account);
     const mark = known && markToCheck(ledger, known, seen, probe);
     if (!mark || !account) return;
     const info = account.view.streams.get(seen.name)?.info;

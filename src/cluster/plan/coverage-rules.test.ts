@@ -24,7 +24,9 @@ import type { LostStream } from "./find-lost-streams.ts";
 import { defaultThresholds, type UsableBackup } from "./plan-request.ts";
 import { type View, viewOf } from "./view.ts";
 
-const [created, newer, foreign] = ["2026-01-01T00:00:00Z", "2026-01-01T11:00:00Z", "2025-06-01T00:00:00Z"];
+const created = "2026-01-01T00:00:00Z";
+const newer = "2026-01-01T11:00:00Z";
+const foreign = "2025-06-01T00:00:00Z";
 const { freshBackupMs, stuckMs } = defaultThresholds;
 /** How long the silent servers have been silent. */
 const silentMs = 25_000;
@@ -64,7 +66,11 @@ const answering = (lastSeq: number): Sketch => ({
 
 const verdictOf = (coverage: Coverage): string =>
   (["isOwn", "covered", "unsure", "fresh", "released"] as const).filter((flag) => coverage[flag]).join(" ");
-const [fresh, covered, unsure, short, none] = ["isOwn covered fresh", "isOwn covered", "isOwn unsure", "isOwn", ""];
+const fresh = "isOwn covered fresh";
+const covered = "isOwn covered";
+const unsure = "isOwn unsure";
+const short = "isOwn";
+const none = "";
 
 describe("what a backup covers", () => {
   const seenBeforeDeath = (ms: number): Partial<LedgerStream> => ({ countersAt: before(silentMs + ms) });
@@ -179,7 +185,8 @@ describe("the consumers in a backup", () => {
   };
 
   it("may be behind, but a durable one that is missing needs a question", () => {
-    const [a, b] = [consumer("a", 80), consumer("b", null)];
+    const a = consumer("a", 80);
+    const b = consumer("b", null);
     const aBehind = { name: "a", ackFloor: 80, inBackup: 79 };
     assert.deepEqual(judged([a, b], { a: 80, b: 0 }), [fresh]);
     assert.deepEqual(judged([a, b], { a: 79, b: 0 }), [fresh, aBehind]);
@@ -266,7 +273,9 @@ describe("the restore of a lost stream", () => {
   });
 
   it("uses the backup that shows the loss, which the ledger can only judge if it is of the known stream", () => {
-    const [own, shorter, other] = [saved(), saved(499), saved(900, { created: foreign, account: null })];
+    const own = saved();
+    const shorter = saved(499);
+    const other = saved(900, { created: foreign, account: null });
     assert.deepEqual(chosen({ backups: [own] }, { shownBy: own }), [fresh, 500]);
     assert.deepEqual(chosen({ backups: [shorter] }, { shownBy: shorter }), [unsure, 499]);
     assert.deepEqual(chosen({ backups: [own, other] }, { shownBy: other }), [unsure, 900]);

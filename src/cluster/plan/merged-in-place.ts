@@ -55,7 +55,8 @@ export function mergeText({ key, name, health }: LostStream, backup: UsableBacku
   if (isBucketName(name)) {
     return `${key}: missing keys will be restored, and newer writes will be kept`;
   }
-  const [messages, consumers] = [health?.state?.messages ?? 0, health ? newConsumers(health, backup).length : 0];
+  const messages = health?.state?.messages ?? 0;
+  const consumers = health ? newConsumers(health, backup).length : 0;
   const staying = [
     ...(messages > 0 ? [`${countText(messages, "existing message")}`] : []),
     ...(consumers > 0 ? [countText(consumers, "newer consumer")] : []),

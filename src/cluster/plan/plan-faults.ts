@@ -48,7 +48,8 @@ export function planFaults(view: View): readonly PlanStep[] {
   for (const server of serversOfKind(view, "alive")) {
     if (!server.member && server.removedAt !== null) steps.push(returned(view, server, server.removedAt));
   }
-  const [outside, withoutStreams] = [runningRemoved(view), serversWithoutTheirStreams(view)];
+  const outside = runningRemoved(view);
+  const withoutStreams = serversWithoutTheirStreams(view);
   steps.push(...planRunningRemoved(view, outside), ...planLostMemory(view, withoutStreams));
   // What a person has to do for their servers comes first.
   const held = new Set([...outside.values(), ...withoutStreams.values()].flat());

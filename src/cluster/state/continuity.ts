@@ -61,7 +61,8 @@ export function markToCheck(
   seen: ObservedStream,
   probe: Pick<Probe, "servers">,
 ): Mark | null {
-  const [mark, state] = [continuityMark(known), knownOr(seen.state, null)];
+  const mark = continuityMark(known);
+  const state = knownOr(seen.state, null);
   if (!mark?.seq || state === null || known.storage === "memory" || byCounters(mark, state) !== null) return null;
   const isInDoubt = known.loss || state.lastSeq < mark.seq || restartedServers(ledger, known, probe).length > 0;
   return isInDoubt ? mark : null;

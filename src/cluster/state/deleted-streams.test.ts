@@ -9,7 +9,10 @@ import { regressions } from "./regressions.ts";
 const three = ["n1", "n2", "n3"];
 const on = (name: string, server: string, changes: Partial<ObservedStream> = {}): ObservedStream =>
   sketchStream(name, { peers: [`+${server}`], leader: server }, changes);
-const [JOB, A, B, C] = [on("JOB", "n2"), on("A", "n1"), on("B", "n2"), on("C", "n3")];
+const JOB = on("JOB", "n2");
+const A = on("A", "n1");
+const B = on("B", "n2");
+const C = on("C", "n3");
 const nothing = { messages: 0, bytes: 0, firstSeq: 0, lastSeq: 0, deleted: 0 };
 
 const probeOf = (

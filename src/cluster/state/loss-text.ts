@@ -29,7 +29,8 @@ function sequencesText(first: number | null, last: number): string {
 /** The end is rounded up, so that the window has every lost message. */
 function windowText(from: string, until: string): string {
   const endMs = Math.ceil(Math.max(Date.parse(from), Date.parse(until)) / 1000) * 1000;
-  const [start, end] = [timeText(from), timeText(new Date(endMs).toISOString())];
+  const start = timeText(from);
+  const end = timeText(new Date(endMs).toISOString());
   return `${start.replace(" UTC", "")} to ${end.replace(start.slice(0, 11), "")}`;
 }
 

@@ -201,7 +201,8 @@ function mergeGroup(
 
 /** The servers of a stream's or a consumer's group. With one replica, only the leader is reported. */
 function membersOf({ peers, leader }: Pick<ObservedStream, "peers" | "leader">): readonly string[] {
-  const [names, only] = [knownOr(peers, []).map(({ name, peer }) => name ?? peer), knownOr(leader, null)];
+  const names = knownOr(peers, []).map(({ name, peer }) => name ?? peer);
+  const only = knownOr(leader, null);
   return names.length > 0 || only === null ? names : [only];
 }
 
@@ -278,7 +279,9 @@ function pendingDeletion(known: Entry, seen: ObservedStream): string | null {
 /** The stream with messages that has taken the name of the remembered one. It is forgotten when that one is back. */
 function newerIncarnation(known: Entry, seen: ObservedStream, at: string): LedgerHistory | null {
   if (known === undefined || isProvenSame(known, seen)) return null;
-  const [created, counters, times] = [seen.created, usedCounters(seen), creationTimes(seen)];
+  const created = seen.created;
+  const counters = usedCounters(seen);
+  const times = creationTimes(seen);
   const hasTakenName = isOtherStream(known, seen) && !isBeingReplaced(known);
   if (!hasTakenName || !isKnown(created) || counters === null) return known.anew ?? null;
   return { created, createdToo: times, counters: furtherOf(known.anew, times, counters), countersAt: at };

@@ -16,9 +16,13 @@ import type { ObservedConsumer, ObservedServer, ObservedStream, StreamCounters }
 import type { Ledger, LedgerConsumer, LedgerServer, LedgerStream } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
 
-const [first, second, third] = ["2026-01-01T00:00:00Z", "2026-01-01T11:59:40Z", "2026-01-01T11:59:50Z"];
+const first = "2026-01-01T00:00:00Z";
+const second = "2026-01-01T11:59:40Z";
+const third = "2026-01-01T11:59:50Z";
 /** The times of the probe, of the remembered baseline, and of anything else that the ledger has noted. */
-const [at, baselineAt, earlier] = [before(1_000), before(26_000), before(60_000)];
+const at = before(1_000);
+const baselineAt = before(26_000);
+const earlier = before(60_000);
 const week = 7 * 86_400_000;
 const unseen = { unseen: "no-answer" } as const;
 const all: readonly PeerSketch[] = ["+n1", "+n2", "+n3"];
@@ -252,10 +256,8 @@ describe("work that Relight has begun on a stream", () => {
   const restored = { state: counters(500, first) };
   const scaled = { scaledFrom: 3 };
   const deleted = { deletedAt: earlier };
-  const [a, b] = [
-    { name: "a", ackFloor: 1 },
-    { name: "b", ackFloor: 2 },
-  ];
+  const a = { name: "a", ackFloor: 1 };
+  const b = { name: "b", ackFloor: 2 };
   itFollows([
     ["a restore ends when the backup's messages are back", { owed }, seen(restored), { owed: null, countersAt: at }],
     ["a restore stays if one is missing", { owed }, seen({ state: counters(499, first) }), { owed }],

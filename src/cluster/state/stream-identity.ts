@@ -74,7 +74,8 @@ export const asState = (counters: StreamCounters | null | undefined): Pick<Earli
  * earlier positions no longer count. A move or a new replica changes only one of these two signs.
  */
 export function wasRestored(known: LedgerStream, seen: ObservedStream): boolean {
-  const [group, times] = [knownOr(seen.raftGroup, null), creationTimes(seen)];
+  const group = knownOr(seen.raftGroup, null);
+  const times = creationTimes(seen);
   const hasOtherGroup = group !== null && known.raftGroup !== null && group !== known.raftGroup;
   return hasOtherGroup && times.length > 0 && !times.some((time) => knownTimes(known).includes(time));
 }

@@ -76,7 +76,8 @@ describe("a stream that went back", () => {
     const { ledger } = story();
     const needsCheck = (moment: Moment): boolean => {
       const probe = observed(moment);
-      const [known = assert.fail(), seen = assert.fail()] = [ledger.streams[0], probe.accounts[0]?.streams[0]];
+      const known = ledger.streams[0] ?? assert.fail();
+      const seen = probe.accounts[0]?.streams[0] ?? assert.fail();
       return markToCheck(ledger, known, seen, probe) !== null;
     };
     const idle = { ...wellUntil400, at: 50, isRestarted: true };

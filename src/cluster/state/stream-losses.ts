@@ -65,7 +65,9 @@ export const isBeingRestored = ({ owed, deletedAt, restoringAt }: LedgerStream):
 
 function lossAfter(comparison: Comparison): StreamLoss | undefined {
   const { ledger, known, seen, probe } = comparison;
-  const [state, mark, { loss }] = [knownOr(seen.state, null), continuityMark(known), known];
+  const state = knownOr(seen.state, null);
+  const mark = continuityMark(known);
+  const { loss } = known;
   if (state === null || mark === null || !isSameStream(known, seen)) return loss;
   if (isRestoredOnRequest(comparison)) return undefined;
   const continuity = continuityOf(mark, seen);

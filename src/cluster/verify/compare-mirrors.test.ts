@@ -8,7 +8,8 @@ import { compareMirrors } from "./compare-mirrors.ts";
 it("finds mirrors that are ahead or have other messages, and no mirror that only has fewer", async () => {
   await using site = await CopiedOrders.start("2.15");
   const { api } = site.session;
-  const [old, fresh] = [numbered("old", 30), numbered("new", 40)];
+  const old = numbered("old", 30);
+  const fresh = numbered("new", 40);
   for (const name of ["AHEAD", "OTHER", "WELL"]) {
     await site.create(name);
     await site.create(`${name}_MIRROR`, { mirror: { name } });

@@ -52,10 +52,8 @@ describe("the steps of a repair", () => {
   it("gives commands that can be pasted: with the flags that were typed, and the server's own directories", () => {
     const led = verified(["damaged", "proven", "proven"]);
     const located = { ...led, replicas: led.replicas.map((one) => ({ ...one, directory: "/my data/jetstream" })) };
-    const [account, system] = [
-      ["--context", "app"],
-      ["--system-context", "sys"],
-    ];
+    const account = ["--context", "app"];
+    const system = ["--system-context", "sys"];
     const steps = repairSteps(located, clusterState(), { account, system, cluster: [...account, ...system] });
     assert.match(steps[0] ?? "", /step-down S --preferred n2 --context app --system-context sys$/);
     assert.match(steps[1] ?? "", /backup S \.\/S-before-\d+T\d+Z --context app$/);

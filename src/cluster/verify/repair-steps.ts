@@ -147,7 +147,8 @@ function repair(
   if (directory?.startsWith("/") && group !== null) {
     // A server takes each directory below "jetstream" for an account.
     const aside = shellCommand`${posix.join(directory, "..", `damaged-${group}-${time}`)}`;
-    const [store, raftLog] = [shellCommand`${directory}`, shellCommand`${group}`];
+    const store = shellCommand`${directory}`;
+    const raftLog = shellCommand`${group}`;
     const command = `mkdir ${aside} && mv ${shellCommand`${posix.join(directory, messages)}`} ${store}/*/_js_/${raftLog} ${aside}`;
     move = `On ${server}, move the replica's messages and Raft log aside: ${command}`;
   }

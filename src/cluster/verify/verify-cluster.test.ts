@@ -261,7 +261,8 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
         else {
           assert.equal(verdict, "damaged");
           // From the flipped byte in the first block on: only that message, or some after it.
-          const [first = 0, last = 0] = [unreadable.at(0)?.[0], unreadable.at(-1)?.[1]];
+          const first = unreadable.at(0)?.[0] ?? 0;
+          const last = unreadable.at(-1)?.[1] ?? 0;
           assert.ok(first > messages / 4 && last < messages * 0.95, JSON.stringify(unreadable));
           assert.equal(read, messages - 2 - countRunSequences(unreadable));
         }
@@ -282,7 +283,8 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
         if (server !== damaged?.name) assert.deepEqual([verdict, read, lost], ["proven", messages + 1, []]);
         else {
           assert.equal(verdict, "damaged");
-          const [first = 0, last = 0] = [lost.at(0)?.[0], lost.at(-1)?.[1]];
+          const first = lost.at(0)?.[0] ?? 0;
+          const last = lost.at(-1)?.[1] ?? 0;
           assert.ok(first > messages / 10 && last < messages * 0.95, JSON.stringify(lost));
           assert.equal(read, messages + 1 - countRunSequences(lost));
         }

@@ -60,7 +60,8 @@ export function evaluateRestored(restored: RestoredStream, found: StreamContent)
 
 /** Why the server was right to remove messages. Undefined if it has removed none, or nothing explains it. */
 function explainMissing(restored: RestoredStream, found: StreamContent): string | undefined {
-  const [backedUp, kept] = [restored.outline.sequences, found.outline.sequences];
+  const backedUp = restored.outline.sequences;
+  const kept = found.outline.sequences;
   const missing = backedUp.difference(kept).count;
   const hasUnexpected = kept.difference(backedUp).count > 0;
   if (missing === 0 || hasUnexpected) return undefined;

@@ -35,7 +35,8 @@ async function drill(story: RepositoryStory, options: Partial<RestoreDrillOption
   mkdirSync(directory, { recursive: true });
   const usual = tmpdir();
   process.env.TMPDIR = directory;
-  let [announced, peak] = [0, 0];
+  let announced = 0;
+  let peak = 0;
   const timer = setInterval(() => (peak = Math.max(peak, bytesIn(directory))), 5);
   try {
     const report = await drillRestore(story.repository, {

@@ -13,7 +13,8 @@ import { spaceNeeded } from "./space-needed.ts";
 
 const megabyte = 1_000_000;
 const version = (text: string): ServerVersion => parseServerVersion(text) ?? assert.fail(text);
-const [staging, direct] = [version("2.10.26"), version("2.15.3")];
+const staging = version("2.10.26");
+const direct = version("2.15.3");
 
 /** Each has 1,000 messages of 1,000 bytes, and begins a second after the one before. */
 const segments = (count: number, after = 0): Segment[] =>

@@ -52,7 +52,8 @@ function newestPart(stream: PlannedStream, version: ServerVersion, room: DrillRo
     // A part fills its room, and a server grows to over twice what it holds. So it gets half as much as a whole stream.
     return { ...plan, memoryBytes: 2 * (plan.memoryBytes + entries * memoryPerEntry) };
   };
-  let [low, high] = [0, starts.length - 1];
+  let low = 0;
+  let high = starts.length - 1;
   checkDrillSpace(planAt(high), room);
   const share = { ...room, free: room.free * partShare, budget: room.budget * partShare };
   while (low < high) {

@@ -22,7 +22,8 @@ const serverBytes = 256 * 1024;
 /** The directories and small files of a stream or a consumer. */
 const filesBytes = 32 * 1024;
 /** A record without a message, and how much larger a message is in a file than in memory. */
-const [emptyRecordBytes, fileOverMemoryBytes] = [30, 18];
+const emptyRecordBytes = 30;
+const fileOverMemoryBytes = 18;
 /** The index of a file store has an entry for each subject. No backup says how long the subjects are. */
 const maxSubjectBytes = 128;
 const blockBytes = 8 * 1024 * 1024;
@@ -59,7 +60,8 @@ function fileStoreBytes(stream: PlannedStream, version: ServerVersion): number {
 
 /** How many deleted sequences get an empty record in a v1 archive. In a bucket, these can outweigh the messages. */
 function filledGaps({ record: { live }, firstSequence = 0 }: PlannedStream): number {
-  let [filled, before] = [0, 0];
+  let filled = 0;
+  let before = 0;
   for (const [first, last] of live) {
     const gap = first - before - 1;
     if (before > 0 && before >= firstSequence && gap <= maxFill) filled += gap;

@@ -82,7 +82,8 @@ describe("the cache of servers", () => {
   it("of a user is neither run nor written by root with that HOME", { skip: process.getuid?.() !== 0 }, () =>
     inTemporaryDirectory((scratch) =>
       withTmpdir(scratch, async () => {
-        const [HOME, ran] = [join(scratch, "home"), join(scratch, "ran")];
+        const HOME = join(scratch, "home");
+        const ran = join(scratch, "ran");
         await mkdir(HOME);
         await chown(HOME, 12_345, 12_345);
         await serverCache({ HOME });

@@ -50,10 +50,8 @@ export function planSiteDrill(
   room: DrillRoom,
 ): DrillPlan {
   const replicas = streams.flatMap((one) => Array.from({ length: replicasOf(one.record) }, () => one));
-  const [few, many] = [
-    spaceNeeded(replicas, version, concurrency.large),
-    spaceNeeded(replicas, version, concurrency.small),
-  ];
+  const few = spaceNeeded(replicas, version, concurrency.large);
+  const many = spaceNeeded(replicas, version, concurrency.small);
   const plan = {
     ...buildDrillPlan(streams, version),
     bytes: Math.min(many, few + (concurrency.small - concurrency.large) * concurrency.smallBytes),

@@ -334,7 +334,8 @@ describe("skippable chunks of the compressed data", () => {
   it("V2-63 are fatal in v2 if messages are missing, as nothing else shows that", () => {
     const decoded = unpackS2(archiveFixture("2.15.1", "FIRST").archive);
     const ends = messageEnds(decoded);
-    const [from, to] = [ends[3] as number, ends[4] as number];
+    const from = ends[3] as number;
+    const to = ends[4] as number;
     const parts = [decoded.subarray(0, from), decoded.subarray(from, to), decoded.subarray(to)];
     const [before, one, after] = parts.map((part) => packS2(part, { compress: false })) as [
       Uint8Array,

@@ -185,7 +185,8 @@ function contradiction({ ackFloor, delivered, pending }: ConsumerState): string 
     return "the ack floor is higher than the last delivered sequence";
   }
   if (pending.length === 0) return undefined;
-  const [lowest, highest] = [pending.stream[0] as number, pending.stream[pending.length - 1] as number];
+  const lowest = pending.stream[0] as number;
+  const highest = pending.stream[pending.length - 1] as number;
   if (lowest <= ackFloor.stream) return `pending sequence ${lowest} is at or below the ack floor (${ackFloor.stream})`;
   if (highest > delivered.stream)
     return `pending sequence ${highest} is higher than the last delivered sequence (${delivered.stream})`;

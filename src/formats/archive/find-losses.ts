@@ -19,7 +19,8 @@ export function findArchiveLosses(evidence: V1Evidence, live: SequenceRanges, ma
 /** Returns the sequences that the index calls live and no block has, up to the last copied record. Pure. */
 export function missingByIndex(evidence: V1Evidence, index: IndexDb): SequenceRanges {
   const { stored, indexFirst } = evidence;
-  const [erased, tombstones] = [evidence.erased.build(), evidence.tombstones.build()];
+  const erased = evidence.erased.build();
+  const tombstones = evidence.tombstones.build();
   // An index that was written first does not know what was deleted while the blocks were copied.
   const gone = indexFirst ? erased.union(tombstones) : new SequenceRanges();
   return liveByIndex(index, { tombstones, erased }).upTo(lastCopied(evidence)).difference(stored).difference(gone);
@@ -54,7 +55,8 @@ function* lossesByIndex(evidence: V1Evidence, index: IndexDb, matches: boolean):
     const message = `the archived blocks are missing ${countText(count, "message")} (${sequenceRangeText(first, last)})`;
     yield { code: "missing-messages", severity: indexFirst ? "note" : "fatal", message, first, last, count };
   }
-  const [erased, tombstones] = [evidence.erased.build(), evidence.tombstones.build()];
+  const erased = evidence.erased.build();
+  const tombstones = evidence.tombstones.build();
   const newer = liveByIndex(index, { tombstones, erased }).above(copied);
   if (newer.count > 0) {
     const { first, last, count } = newer;

@@ -28,7 +28,8 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
   let name: keyof typeof lists | undefined;
   const rest = new ByteWriter();
   /** Bytes that are kept, and the last part of them as text. */
-  let [held, tail] = [0, ""];
+  let held = 0;
+  let tail = "";
   for (let left = size; left > 0; ) {
     const wanted = Math.min(left, pieceBytes);
     yield* need(window, wanted);
@@ -70,7 +71,8 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
   }
   try {
     const { config, state } = decodeConsumerJson(rest.finish());
-    const [pending, redelivered] = [lists.pending.build(), lists.redelivered.buildRedelivered()];
+    const pending = lists.pending.build();
+    const redelivered = lists.redelivered.buildRedelivered();
     if (!state) {
       if (pending.length + redelivered.length > 0) throw new MalformedBytes("malformed consumer state");
       return { config };

@@ -25,7 +25,8 @@ describe("the times of messages", () => {
         assert.equal(times.exact(index * 10), BigInt(index) * 1000n, `${index}`);
       }
       for (const index of [4_098, 20_000, 31_234, count - 4_100]) {
-        const [before, after] = [times.notAfter(index * 10) ?? 0n, times.notBefore(index * 10) ?? 0n];
+        const before = times.notAfter(index * 10) ?? 0n;
+        const after = times.notBefore(index * 10) ?? 0n;
         const exact = BigInt(index) * 1000n;
         assert.ok(before <= exact && before > exact - 1_100_000n, `${index}: ${before}`);
         assert.ok(after >= exact && after < exact + 1_100_000n, `${index}: ${after}`);

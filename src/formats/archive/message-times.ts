@@ -83,7 +83,8 @@ export class MessageTimes {
 
   #mark(sequence: number, time: bigint): void {
     if (this.#marks === this.#markSequence.length) {
-      const [sequences, times] = [new Float64Array(this.#marks * 2), new BigInt64Array(this.#marks * 2)];
+      const sequences = new Float64Array(this.#marks * 2);
+      const times = new BigInt64Array(this.#marks * 2);
       sequences.set(this.#markSequence);
       times.set(this.#markTime);
       this.#markSequence = sequences;

@@ -50,7 +50,9 @@ function blockSizes(archive: Uint8Array): number[] {
     const length = (archive[at + 1] ?? 0) | ((archive[at + 2] ?? 0) << 8) | ((archive[at + 3] ?? 0) << 16);
     if (archive[at] === 1) sizes.push(length - 4);
     if (archive[at] === 0) {
-      let [size, shift, from] = [0, 0, at + 8];
+      let size = 0;
+      let shift = 0;
+      let from = at + 8;
       for (let byte = 128; byte >= 128; shift += 7) {
         byte = archive[from++] ?? 0;
         size |= (byte & 127) << shift;

@@ -133,7 +133,8 @@ describe("the position of a consumer in an edited stream", () => {
     const where = fc.tuple(fc.integer({ min: 0, max: 60 }), fc.integer({ min: 0, max: 60 }), numbers);
     fc.assert(
       fc.property(where, numbers, fc.nat(20), fc.boolean(), ([a, b, waits], kept, behind, renumbered) => {
-        const [floor, delivered] = [Math.min(a, b), Math.max(a, b)];
+        const floor = Math.min(a, b);
+        const delivered = Math.max(a, b);
         const pending = waits.filter((sequence) => sequence > floor && sequence <= delivered);
         const lastSequence = renumbered ? kept.length : (kept.at(-1) ?? 0) + behind;
         const runs = kept.map((sequence) => [sequence, sequence] as const);

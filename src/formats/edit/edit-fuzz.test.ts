@@ -45,7 +45,8 @@ const change: fc.Arbitrary<Change> = fc.record({
 
 function apply(bytes: Uint8Array, { kind, at, from, bytes: piece, length }: Change): Uint8Array {
   const offset = Math.floor(at * bytes.length);
-  const [front, rest] = [bytes.subarray(0, offset), bytes.subarray(offset)];
+  const front = bytes.subarray(0, offset);
+  const rest = bytes.subarray(offset);
   if (kind === "overwrite") return join([front, piece, rest.subarray(piece.length)]);
   if (kind === "flip") return bytes.map((byte, index) => (index === offset ? byte ^ (1 << (length & 7)) : byte));
   if (kind === "remove") return join([front, rest.subarray(length)]);

@@ -168,7 +168,8 @@ describe("an edit of any stream gives the same result as one of plain lists", ()
         const selectAgain = spec.renumber ? {} : again;
         const once = edit(writeV2(source), spec, format).archive;
         const twice = edit(once, selectAgain, format).archive;
-        const [before, after] = [read(once), read(twice)];
+        const before = read(once);
+        const after = read(twice);
         assert.deepEqual(after.messages, before.messages);
         assert.deepEqual(
           [after.report.lastSequence, after.report.consumers],

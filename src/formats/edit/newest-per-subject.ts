@@ -73,7 +73,9 @@ export class NewestPerSubject {
 
   #grow(): void {
     const size = this.#total.length * 2;
-    const [total, passed, gone] = [new Float64Array(size), new Float64Array(size), new Uint8Array(size)];
+    const total = new Float64Array(size);
+    const passed = new Float64Array(size);
+    const gone = new Uint8Array(size);
     total.set(this.#total);
     gone.set(this.#gone);
     [this.#total, this.#passed, this.#gone] = [total, passed, gone];

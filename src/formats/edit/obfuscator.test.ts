@@ -145,7 +145,8 @@ describe("a token", () => {
           fc.string({ minLength: 1, maxLength: 120, unit: fc.constantFrom("a", "Z", "0", "-", "\0", "ö", "語", "😀") }),
         ),
         (originals) => {
-          const [one, again] = [new Obfuscator(secret), new Obfuscator(secret)];
+          const one = new Obfuscator(secret);
+          const again = new Obfuscator(secret);
           const tokens = originals.map((original) => one.token(original));
           const turned = [...originals].reverse().map((original) => again.token(original));
           assert.deepEqual(tokens, turned.reverse());

@@ -267,7 +267,9 @@ export class Obfuscator {
       new DataView(text.buffer).setUint32(32 + repeated.length, count);
       blocks.push(hmac(sha256, this.#secret, text));
     }
-    let [token, bits, have] = ["", 0, 0];
+    let token = "";
+    let bits = 0;
+    let have = 0;
     for (const byte of blocks.flatMap((block) => [...block])) {
       bits = ((bits << 8) | byte) & 0xffff;
       for (have += 8; have >= 5; have -= 5) token += alphabet[(bits >>> (have - 5)) & 31];

@@ -25,7 +25,8 @@ export interface BlockIndex {
  */
 export function decodeBlockIndex(bytes: Uint8Array): BlockIndex {
   const reader = new ByteReader(bytes);
-  const [magic, version] = [reader.u8(), reader.u8()];
+  const magic = reader.u8();
+  const version = reader.u8();
   if (magic !== 22 || (version !== 1 && version !== 2)) throw new MalformedBytes("not a valid block index");
   const messages = reader.uvarint();
   const size = reader.uvarint();

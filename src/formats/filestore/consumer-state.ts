@@ -28,7 +28,8 @@ const second = 1_000_000_000n;
  */
 export function decodeConsumerState(bytes: Uint8Array): ConsumerState {
   const reader = new ByteReader(bytes);
-  const [magic, version] = [reader.u8(), reader.u8()];
+  const magic = reader.u8();
+  const version = reader.u8();
   if (magic !== 22 || (version !== 1 && version !== 2)) throw new MalformedBytes("unsupported consumer state version");
   const ackFloor = { consumer: reader.uvarint(), stream: reader.uvarint() };
   const delivered = { consumer: reader.uvarint(), stream: reader.uvarint() };

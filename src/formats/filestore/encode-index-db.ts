@@ -31,7 +31,8 @@ export interface IndexToEncode {
  * server/filestore.go (`_writeFullState` of 2.10, `recoverFullState`).
  */
 export function encodeIndexDb({ messages, blocks, subjectCount, subjects, lastChecksum }: IndexToEncode): Uint8Array {
-  const [first, last] = [blocks[0] as BlockToIndex, blocks.at(-1) as BlockToIndex];
+  const first = blocks[0] as BlockToIndex;
+  const last = blocks.at(-1) as BlockToIndex;
   const writer = new ByteWriter().u8(11).u8(1);
   writer.uvarint(messages).uvarint(blocks.reduce((sum, { bytes }) => sum + bytes, 0));
   writer.uvarint(first.first).varint(first.firstTime).uvarint(last.last).varint(last.lastTime);

@@ -122,7 +122,10 @@ function add(state: Uint32Array, at: number, low: number, high: number): void {
 
 /** state[at] ^= a * b, 32 bits times 32 bits. */
 function multiplyInto(state: Uint32Array, at: number, a: number, b: number): void {
-  const [aLow, aHigh, bLow, bHigh] = [a & 0xffff, a >>> 16, b & 0xffff, b >>> 16];
+  const aLow = a & 0xffff;
+  const aHigh = a >>> 16;
+  const bLow = b & 0xffff;
+  const bHigh = b >>> 16;
   const low = aLow * bLow;
   const middle = aHigh * bLow + (low >>> 16);
   const carry = aLow * bHigh + (middle % 0x10000);

@@ -58,7 +58,8 @@ export function* parseIndexDb(window: Window, name: string, size: number, key: U
   const entry = new HashedEntry(window, name, size, key);
   if (size < minBytes) throw entry.damaged(`index is too short (${size} bytes)`);
   yield* entry.want(itemBytes);
-  const [found, version] = [entry.u8(), entry.u8()];
+  const found = entry.u8();
+  const version = entry.u8();
   if (found !== magic) throw entry.damaged("not a valid filestore index");
   if (version < 1 || version > newestVersion) throw entry.damaged(`unsupported index version ${version}`);
   const messages = entry.uvarint();

@@ -63,7 +63,8 @@ export function decodeObject(bytes: Uint8Array): { readonly value: OpenJson; rea
   throw new MalformedBytes("not a valid JSON object");
 }
 
-const [quote, backslash] = [0x22, 0x5c];
+const quote = 0x22;
+const backslash = 0x5c;
 
 function isTooDeep(json: Uint8Array): boolean {
   let depth = 0;

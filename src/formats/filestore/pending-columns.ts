@@ -76,7 +76,9 @@ export class PendingColumns {
 
   /** Sorts in place: a copy of the columns would be the largest memory use of a whole backup. */
   #sort(): void {
-    const [stream, consumer, time] = [this.#stream, this.#consumer, this.#time];
+    const stream = this.#stream;
+    const consumer = this.#consumer;
+    const time = this.#time;
     const sorted = stream.slice(0, this.#length).sort();
     for (let row = 1; row < sorted.length; row++) {
       if (sorted[row] === sorted[row - 1]) throw new MalformedBytes("duplicate sequence number in consumer state");
@@ -130,7 +132,8 @@ export const hasRow = ({ stream }: PendingAcks | Redelivered, sequence: number):
 
 /** Finds a value in ascending ones. If it is not there, the place is that of a neighbour. */
 function placeOf(value: number, sorted: Float64Array): number {
-  let [low, high] = [0, sorted.length - 1];
+  let low = 0;
+  let high = sorted.length - 1;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((sorted[middle] as number) < value) low = middle + 1;

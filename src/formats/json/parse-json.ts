@@ -33,8 +33,10 @@ const listedNumber = 1 / 32;
  */
 export function parseJson(text: string, maxValues = Number.POSITIVE_INFINITY): ParsedJson {
   const lines = new Map<string, number>();
-  let [at, count] = [0, 0];
-  let [line, counted] = [1, 0];
+  let at = 0;
+  let count = 0;
+  let line = 1;
+  let counted = 0;
   // Offsets never go back, so each character is counted once.
   const lineAt = (offset: number): number => {
     for (; counted < offset; counted++) if (text[counted] === "\n") line++;
@@ -112,7 +114,9 @@ export function parseJson(text: string, maxValues = Number.POSITIVE_INFINITY): P
 
 /** Says which limit a text goes beyond, if any. It is for large texts, which `JSON.parse` reads without any limit. */
 export function excessOf(text: string, maxValues: number): string | undefined {
-  let [depth, values, isQuoted] = [0, 0, false];
+  let depth = 0;
+  let values = 0;
+  let isQuoted = false;
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
     if (character === "\\") at++;

@@ -46,7 +46,8 @@ describe("the memory of the kernels", () => {
   });
 
   it("is separate for every instance", () => {
-    const [one, other] = [Kernels.create(), Kernels.create()];
+    const one = Kernels.create();
+    const other = Kernels.create();
     const at = one.allocate(8);
     one.bytes[at] = 9;
     assert.notEqual(one.bytes.buffer, other.bytes.buffer);

@@ -239,7 +239,8 @@ export class Kernels {
   scanDeliveries(at: number, end: number, rows: EntryRows, { sid, due, through }: Deliveries): DeliveryScan {
     const exports = this.#exports;
     const next = exports.scanDeliveries(at, end, rows.capacity, sid, due, through, ...rows.addresses) >>> 0;
-    const [count, need] = [exports.scannedDeliveries(), exports.deliveriesNeed() >>> 0];
+    const count = exports.scannedDeliveries();
+    const need = exports.deliveriesNeed() >>> 0;
     return { count, next, need, pending: exports.deliveriesPending() };
   }
 
@@ -278,7 +279,8 @@ export class Kernels {
   countSubjects(rows: EntryRows, from: number, count: number, block: number, table: SubjectSlots): SubjectCount {
     const exports = this.#exports;
     const { at, slots, room, arena, arenaEnd } = table;
-    const [offsets, names] = [rows.addresses[3] as number, rows.addresses[4] as number];
+    const offsets = rows.addresses[3] as number;
+    const names = rows.addresses[4] as number;
     const next = exports.countSubjects(from, count, offsets, names, block, at, slots - 1, room, arena, arenaEnd) >>> 0;
     return { count: exports.subjectsCounted(), room: exports.subjectsRoom(), arena: next };
   }

@@ -114,7 +114,8 @@ describe("S2Decoder", () => {
   });
 
   it("S2-2: takes concatenated streams for one, of S2 and Snappy alike", () => {
-    const [one, two] = [randomBytes(50, 1), randomBytes(60, 2)];
+    const one = randomBytes(50, 1);
+    const two = randomBytes(60, 2);
     const stream = Buffer.concat([snappyIdentifier, stored(one), identifier, identifier, stored(two)]);
     assert.deepEqual(decode(stream).bytes, Buffer.concat([one, two]));
     assert.equal(decode(identifier).bytes.length, 0);
@@ -122,7 +123,8 @@ describe("S2Decoder", () => {
   });
 
   it("S2-3: refuses a block whose CRC is wrong, names where it begins, and shows nothing of it", () => {
-    const [good, bad] = [randomBytes(50, 1), randomBytes(60, 2)];
+    const good = randomBytes(50, 1);
+    const bad = randomBytes(60, 2);
     const damagedStored = stored(bad);
     damagedStored[4] = (damagedStored[4] as number) ^ 1;
     const damagedBlock = encodeBlocks(new Uint8Array(5000), 5000).subarray(10);

@@ -111,8 +111,10 @@ describe("S2Encoder", () => {
 
   it("returns pieces that later ones do not change, from kernels that others use as well", () => {
     const kernels = Kernels.create();
-    const [one, other] = [new S2Encoder(kernels, { blockSize: 500 }), new S2Encoder(kernels, { blockSize: 700 })];
-    const [first, second] = [sampleBytes({ kind: "text", length: 3000, seed: 3 }), randomBytes(3000, 4)];
+    const one = new S2Encoder(kernels, { blockSize: 500 });
+    const other = new S2Encoder(kernels, { blockSize: 700 });
+    const first = sampleBytes({ kind: "text", length: 3000, seed: 3 });
+    const second = randomBytes(3000, 4);
     const chunks: [Uint8Array[], Uint8Array[]] = [[], []];
     for (let at = 0; at < 3000; at += 100) {
       chunks[0].push(...one.push(first.subarray(at, at + 100)));

@@ -158,7 +158,8 @@ export class FrameSalvage {
   /** Handles the rest, which is shorter than a chunk. */
   #cutOff(): boolean {
     if (!this.#ended || this.#pending.have === 0) return false;
-    const [bytes, encodedOffset] = [this.#pending.have, this.#pending.offset];
+    const bytes = this.#pending.have;
+    const encodedOffset = this.#pending.offset;
     this.#input.damage({ what: "the file is truncated in the middle of a block", encodedOffset, bytes });
     const type = this.#pending.byte(0);
     if (bytes > headBytes + crcBytes && type <= ChunkType.uncompressed) {

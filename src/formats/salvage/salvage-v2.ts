@@ -127,7 +127,8 @@ class V2Salvage {
   }
 
   *#begins(at: number): Parsing<boolean> {
-    let [from, last] = [at, this.#lost.last];
+    let from = at;
+    let last = this.#lost.last;
     for (let count = 0; count < chain; count++) {
       const quick = spanAt(this.#input.window, from);
       if (quick === undefined || (typeof quick === "object" && !isPlausible(quick, last, this.#lost.lastTime)))

@@ -89,7 +89,8 @@ function widens(from: SubjectPattern, to: readonly string[], found: readonly str
 
 /** Returns the pattern of all subjects that two overlapping patterns both match. */
 function sharedPart(a: string, b: string): string {
-  const [left, right] = [a.split("."), b.split(".")];
+  const left = a.split(".");
+  const right = b.split(".");
   for (const [index, token] of left.entries()) {
     if (token === ">") return [...left.slice(0, index), ...right.slice(index)].join(".");
     if (right[index] === ">") break;

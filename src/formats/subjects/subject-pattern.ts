@@ -51,7 +51,8 @@ export function subjectsOverlap(a: string, b: string): boolean {
   const left = a.split(".");
   const right = b.split(".");
   for (let index = 0; ; index++) {
-    const [one, other] = [left[index], right[index]];
+    const one = left[index];
+    const other = right[index];
     if (one === undefined || other === undefined) return one === other;
     if (one === ">" || other === ">") return true;
     if (one !== other && one !== "*" && other !== "*") return false;

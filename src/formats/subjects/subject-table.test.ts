@@ -59,7 +59,8 @@ describe("a table of subjects", () => {
 
   it("takes subjects that are larger than all its memory", () => {
     const table = new SubjectTable();
-    const [long, longer] = ["x".repeat(100_000), "x".repeat(1_000_000)];
+    const long = "x".repeat(100_000);
+    const longer = "x".repeat(1_000_000);
     assert.deepEqual([number(table, "a"), number(table, long), number(table, longer)], [0, 1, 2]);
     assert.deepEqual([number(table, longer), number(table, long)], [2, 1]);
     assert.equal(table.text(1), long);

@@ -53,8 +53,10 @@ export class SubjectTable {
   /** Compares subjects `a` and `b` by their bytes; negative if `a` comes first. */
   compare(a: number, b: number): number {
     const arena = this.#arena;
-    let [at, other] = [this.#starts[a] as number, this.#starts[b] as number];
-    const [end, otherEnd] = [this.#starts[a + 1] as number, this.#starts[b + 1] as number];
+    let at = this.#starts[a] as number;
+    let other = this.#starts[b] as number;
+    const end = this.#starts[a + 1] as number;
+    const otherEnd = this.#starts[b + 1] as number;
     while (at < end && other < otherEnd) {
       const difference = (arena[at++] as number) - (arena[other++] as number);
       if (difference !== 0) return difference;

@@ -88,7 +88,8 @@ export class AccountNames {
   streamOf(typed: string): string {
     const slash = typed.lastIndexOf("/");
     if (slash < 0) return typed;
-    const [identity, stream] = [this.identityOf(typed.slice(0, slash)), typed.slice(slash + 1)];
+    const identity = this.identityOf(typed.slice(0, slash));
+    const stream = typed.slice(slash + 1);
     const domains = this.#domains.get(identity) ?? [];
     if (domains.length === 0 || domains.some(({ domain }) => domain === null)) return `${identity}/${stream}`;
     const fitting = domains.length === 1 ? domains : domains.filter(({ streams }) => streams.includes(stream));
@@ -101,7 +102,8 @@ export class AccountNames {
       const slash = name.lastIndexOf("/");
       const { account, domain } = splitIdentity(name.slice(0, Math.max(0, slash)));
       if (account === "*" || !account.includes("*") || this.byKey === undefined) return this.streamOf(name);
-      const [fits, fitsStream] = [matcher(account), matcher(name.slice(slash + 1))];
+      const fits = matcher(account);
+      const fitsStream = matcher(name.slice(slash + 1));
       const found = [...this.#labels].flatMap(([id, label]) =>
         (this.#domains.get(id) ?? []).flatMap((one) => {
           const isMeant = fits.test(label) && (domain === null || matcher(domain).test(one.domain ?? ""));

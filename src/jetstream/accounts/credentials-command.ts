@@ -29,7 +29,8 @@ export async function runCredentialsCommand(
 ): Promise<Credentials> {
   const output = await outputOf(context, command, request);
   const sourced = (value: string) => ({ value, origin });
-  const [jwt, seed] = [findJwt(output), findSeed(output)];
+  const jwt = findJwt(output);
+  const seed = findSeed(output);
   if (jwt !== undefined)
     return { kind: "jwt", jwt: sourced(jwt), seed: seed === undefined ? undefined : sourced(seed) };
   if (seed !== undefined) return { kind: "nkey", file: sourced(`data:;base64,${btoa(seed)}`) };

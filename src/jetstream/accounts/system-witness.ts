@@ -41,7 +41,8 @@ export async function requireSameServers({ system, timeoutMs }: SystemLink, { in
     (error: Error) => error.cause instanceof NoRespondersError,
   );
   if (!isUnknown) return;
-  const [own, other] = [info.server_name, system.info?.server_name];
+  const own = info.server_name;
+  const other = system.info?.server_name;
   throw new RelightError(
     "NO_CREDENTIALS",
     `the system account (connected to ${other}) cannot see server ${own}, which the regular user is connected to`,

@@ -62,7 +62,8 @@ export function isAllowed(subject: string, rule: SubjectRule | null | undefined)
 }
 
 function isCovered(subject: string, pattern: string): boolean {
-  const [tokens, wanted] = [pattern.split("."), subject.split(".")];
+  const tokens = pattern.split(".");
+  const wanted = subject.split(".");
   const fits = tokens.every((token, at) => at < wanted.length && [">", "*", wanted[at]].includes(token));
   return fits && (tokens.at(-1) === ">" || tokens.length === wanted.length);
 }

@@ -88,10 +88,8 @@ export class LoginMethods {
     const issuers = issuersOf(wanted, this.#keys, all);
     const by = (issuer: Issuer): ConnectionSettings =>
       issued((dedicated) => issueUser(issuer, all, { dedicated, now: clock.now() }));
-    const [plain, scoped] = [
-      issuers.filter(({ scope }) => !scope).map(by),
-      issuers.filter(({ scope }) => scope).map(by),
-    ];
+    const plain = issuers.filter(({ scope }) => !scope).map(by);
+    const scoped = issuers.filter(({ scope }) => scope).map(by);
     const request = { id: wanted.id, name: wanted.name, purpose: needs.purpose };
     const printed = command ? [issued(reusing(clock, (signal) => this.#run({ clock, signal }, command, request)))] : [];
     const rank = ({ owner }: Candidate): number => (owner ? Number(owner.domain !== needs.domain) : 2);

@@ -81,7 +81,8 @@ const sentBeyond = (readBytes: number): number => Math.min(34 * 2 ** 20, 4 * 2 *
 async function measure({ readHeaders, through }: FittingOptions, last: number): Promise<Sizes | undefined> {
   const sizes: Sizes = { wanted: 0, sent: 0 };
   const enough = new Error("enough messages are measured");
-  let [within, beyond] = [0, 0];
+  let within = 0;
+  let beyond = 0;
   const take: CaptureSink["take"] = (sequence, _, subject, headers) => {
     const size = storedSize(headers);
     sizes.sent = Math.max(sizes.sent, size);

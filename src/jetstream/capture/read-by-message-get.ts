@@ -66,7 +66,8 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
         next = pass(first);
       }
       const window = Math.min(maxInFlight, messagesInBudget(expectedBytes));
-      const [from, end] = [next, Math.min(next + window - 1, last)];
+      const from = next;
+      const end = Math.min(next + window - 1, last);
       const rest: Promise<StoredMessage | undefined>[] = [];
       for (let seq = from; seq <= end; seq++) rest.push(get({ seq }));
       // Wait for all requests before another reading begins.

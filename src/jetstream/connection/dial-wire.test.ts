@@ -58,7 +58,8 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9")) {
     });
 
     it("publishes and receives messages of every size, in order", async () => {
-      const [one, other] = [await open({ server: server.url }), await open({ server: server.url })];
+      const one = await open({ server: server.url });
+      const other = await open({ server: server.url });
       const sizes = [0, 1, 1_000, 65_535, 65_536, 500_000, 1_048_576, 3];
       const sent = sizes.map((size) => randomBytes(size));
       const received: Buffer[] = [];

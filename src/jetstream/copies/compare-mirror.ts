@@ -49,7 +49,8 @@ function* spread(first: number, last: number, count: number): Generator<number> 
  * by publishing its messages again, with new times.
  */
 function isSame(copied: FoundMessage, original: FoundMessage, { config }: StreamInfo): boolean {
-  const [one, other] = [copied.payload, original.payload];
+  const one = copied.payload;
+  const other = original.payload;
   const hasSamePayload = !one || !other || Buffer.compare(one, other) === 0;
   return hasSamePayload && (copied.timeMs === original.timeMs || config.storage === "memory");
 }

@@ -1,5 +1,8 @@
-const [lineFeed, space, zero] = [10, 32, 48];
-const [letterH, letterM] = [72, 77];
+const lineFeed = 10;
+const space = 32;
+const zero = 48;
+const letterH = 72;
+const letterM = 77;
 
 export interface SortedMessages {
   /** How many bytes from the start were sorted. */
@@ -17,7 +20,10 @@ export function sortMessages(bytes: Uint8Array, sids: Pick<ReadonlySet<number>, 
   let taken = 0;
   while (bytes[taken] === letterM || bytes[taken] === letterH) {
     // The line is "MSG <subject> <sid> [<reply>] <size>", or "HMSG" with two sizes. The last one is the total.
-    let [at, spaces, number, sid] = [taken, 0, 0, 0];
+    let at = taken;
+    let spaces = 0;
+    let number = 0;
+    let sid = 0;
     for (; at < bytes.length && bytes[at] !== lineFeed; at++) {
       const byte = bytes[at] as number;
       if (byte === space) {

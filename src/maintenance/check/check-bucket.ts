@@ -16,7 +16,8 @@ export function judgeBucket(bucket: BucketRules): readonly SetupCheck[] {
   const checks: SetupCheck[] = [];
   const warn = (text: string, warning: string): void => void checks.push({ name: "bucket", text, warning });
 
-  const [expiry, archiving] = [ruleTo(bucket, "expire"), ruleTo(bucket, "archive")];
+  const expiry = ruleTo(bucket, "expire");
+  const archiving = ruleTo(bucket, "archive");
   if (expiry) {
     const text = expiryText(expiry);
     checks.push({ name: "bucket", text, error: new RelightError("BUCKET_EXPIRES", text) });

@@ -61,7 +61,8 @@ export async function tryStore(
   try {
     for (const [at, { name, run }] of storeTrials.entries()) {
       throwIfCancelled(context);
-      const [store, other] = [await open(`${place.address}/${at}`), await open(`${place.address}/${at}`)];
+      const store = await open(`${place.address}/${at}`);
+      const other = await open(`${place.address}/${at}`);
       const began = clock.monotonic();
       const outcome = await run(store, other).then(
         (trait) => ({ ok: true, trait: trait ?? undefined }),

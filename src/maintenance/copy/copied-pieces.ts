@@ -87,7 +87,8 @@ export class CopiedPieces {
   async #pair(place: PiecePlace, copy: CopiedRecord): Promise<void> {
     const known = this.records.get(pieceLocationKey(place));
     if (known && pieceLocationKey(known.record) === pieceLocationKey(copy.record)) return;
-    const [from, to] = [await this.#source.readRecord(place), await this.#target.readRecord(copy.record)];
+    const from = await this.#source.readRecord(place);
+    const to = await this.#target.readRecord(copy.record);
     this.records.set(pieceLocationKey(place), { record: copy.record, packs: copy.packs });
     for (const [index, earlier] of from.before.entries()) {
       const copied = to.before[index];

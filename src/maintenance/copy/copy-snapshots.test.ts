@@ -42,7 +42,7 @@ describe("a copy to a repository with other keys", () => {
     await story.backUp();
     const { results, there } = await copySnapshots(story.repository, target, { tool });
     assert.deepEqual([results.map(({ status }) => status), there], [["copied"], 3]);
-    const [{ packs }] = [await verifyRepository(target, { share: 1 })];
+    const { packs } = await verifyRepository(target, { share: 1 });
     assert.equal((await copySnapshots(story.repository, target, { tool })).there, 4);
     assert.equal((await target.packs()).length, packs);
     // The copy knows where a stream ended, so that a backup continues from there.

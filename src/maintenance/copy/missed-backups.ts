@@ -15,7 +15,8 @@ export async function refuseToHideBackups(source: Repository, target: Repository
   const restores = (await readRestores(source)).filter(({ isOfLatest }) => isOfLatest);
   if (restores.length === 0) return;
   // `latest` never means a safety snapshot, so no restore has missed one.
-  const [{ entries: theirs }, own] = [await readLastBackups(target), await latestEntries(source)];
+  const { entries: theirs } = await readLastBackups(target);
+  const own = await latestEntries(source);
   const missed = new Set<string>();
   for (const restore of restores) {
     const entry = theirs.get(keyOf(restore));
@@ -26,7 +27,8 @@ export async function refuseToHideBackups(source: Repository, target: Repository
     if (record && restore.backups.some((time) => time < record.takenAt)) missed.add(keyOf(restore));
   }
   if (missed.size === 0) return;
-  const [site, { address, flags = [] }] = [target.site?.name ?? "", target.store];
+  const site = target.site?.name ?? "";
+  const { address, flags = [] } = target.store;
   const text = `${address} contains backups of ${shortNameList([...missed])} that are newer than the restored data. Copying would hide those backups`;
   throw new RelightError("SITE_MISMATCH", text, {
     context: { site },

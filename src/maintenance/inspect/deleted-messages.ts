@@ -43,7 +43,8 @@ export class DeletedMessages {
   }
 
   count(): DeletedCount {
-    let [restorable, leftOver] = [0, 0];
+    let restorable = 0;
+    let leftOver = 0;
     const { live = new SequenceRanges(), segments: current = [] } = this.#last ?? {};
     for (const [key, { had, segments }] of this.#histories) {
       // Two histories have the same messages where they share a segment.

@@ -43,7 +43,8 @@ export async function* diffStreams(
 ): AsyncGenerator<StreamDifference> {
   const first = await readStatesAt(repository, { snapshot: moments[0] });
   const second = await readStatesAt(repository, { snapshot: moments[1] });
-  const [before, after] = [first.states, second.states];
+  const before = first.states;
+  const after = second.states;
   const states = new Map([...before, ...after]);
   const known = [...Array.from(states.values(), ({ entry }) => entry), ...first.expired, ...second.expired];
   const names = await withAccountKeys(repository, typed, known);
@@ -68,9 +69,11 @@ export async function* diffStreams(
   if (expired.size > 0) onExpired?.([...expired.values()]);
   for (const [stream, { entry }] of [...states].sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (!isMeant(entry) || expired.has(stream)) continue;
-    const [a, b] = [before.get(stream), after.get(stream)];
+    const a = before.get(stream);
+    const b = after.get(stream);
     if (a && b && isSameState(a, b)) continue;
-    const [one, other] = [await open(repository, a), await open(repository, b)];
+    const one = await open(repository, a);
+    const other = await open(repository, b);
     for (const [state, reader] of [
       [a, one],
       [b, other],
@@ -102,15 +105,18 @@ async function compare(
   before: StreamReader | undefined,
   after: StreamReader | undefined,
 ): Promise<StreamDifference | undefined> {
-  const [had, has] = [await sequencesOf(before), await sequencesOf(after)];
+  const had = await sequencesOf(before);
+  const has = await sequencesOf(after);
   const whole = { stream, added: has, removed: had, config: [], consumers: [], before, after };
   if (!before) return after && { ...whole, change: "added" };
   if (!after) return { ...whole, change: "removed" };
-  const [a, b] = [before.record, after.record];
+  const a = before.record;
+  const b = after.record;
   const settings = compareSettings(a, b);
   const isOther = a.created !== b.created || isOtherBranch(a, b);
   if (isOther) return { ...whole, ...settings, change: "replaced" };
-  const [added, removed] = [has.difference(had), had.difference(has)];
+  const added = has.difference(had);
+  const removed = had.difference(has);
   if (added.count + removed.count + settings.config.length + settings.consumers.length === 0) return undefined;
   return { ...whole, ...settings, added, removed, change: "changed" };
 }

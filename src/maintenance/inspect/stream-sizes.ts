@@ -67,7 +67,10 @@ export class StreamSizeCounter {
   count(): StreamSize {
     // The oldest backup has all earlier messages, so it is never growth.
     const baselineMs = Math.max(this.#oldestBackupMs, this.#lastBackupBeforeWindowMs);
-    let [bytes, storedBytes, pieceBytes, addedBytes] = [0, 0, 0, 0];
+    let bytes = 0;
+    let storedBytes = 0;
+    let pieceBytes = 0;
+    let addedBytes = 0;
     for (const { length, messageBytes, firstUsedMs } of this.#pieces.values()) {
       bytes += messageBytes ?? 0;
       pieceBytes += length;

@@ -22,7 +22,8 @@ export function consumerAlarms(
       (one) => keyOf(one) === key && one.at > at && (one.movedConsumers || one.action === "replace"),
     );
     if (!covered.has(key) || lost.has(key) || isSeenSince || isPutBack) return [];
-    const [undo, release] = [shellCommand`relight undo ${key}`, shellCommand`relight release ${key}`];
+    const undo = shellCommand`relight undo ${key}`;
+    const release = shellCommand`relight release ${key}`;
     return {
       id: `consumer-ahead ${key}`,
       kind: "consumer",

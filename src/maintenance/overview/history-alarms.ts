@@ -36,7 +36,8 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
   );
   return losses.map((loss) => {
-    const [{ incident: _earlier, ...alarm }, incident] = [loss.alarm, incidents.get(loss)];
+    const { incident: _earlier, ...alarm } = loss.alarm;
+    const incident = incidents.get(loss);
     const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
     if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
     return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };

@@ -41,7 +41,9 @@ export function incidentsOf<Loss extends FoundLoss>(
   return new Map(
     [...alike.values()].flatMap(byMoment).flatMap((group) => {
       const [first, last] = [group[0], group.at(-1)] as [Loss, Loss];
-      const [kind, streams, from] = [kindOf(first), new Set(group.map(keyOf)).size, Date.parse(first.at)];
+      const kind = kindOf(first);
+      const streams = new Set(group.map(keyOf)).size;
+      const from = Date.parse(first.at);
       const times = [from, Date.parse(last.at) - from].map((ms) => ms.toString(36));
       const id = [kind, ...times, isWholeSite ? "all" : markOf(first)].join("-");
       return streams < fewestStreams[kind] ? [] : group.map((loss) => [loss, { id, kind, streams }] as const);

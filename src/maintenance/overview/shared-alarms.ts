@@ -87,7 +87,8 @@ function ofShards(
   const byShard = Map.groupBy(streams, (one) => shardOf(one, shards.length));
   const limitMs = newest.targets ? strictestLossMs(newest.targets.content) : 0;
   return shards.flatMap((shard): readonly Shared[] => {
-    const [id, who] = [`no-shard ${shardText(shard)}`, `shard ${shardText(shard)}`];
+    const id = `no-shard ${shardText(shard)}`;
+    const who = `shard ${shardText(shard)}`;
     const isDown = !shard.isRunning || shard.report?.failures.backup !== undefined;
     const late = (byShard.get(shard.index) ?? []).filter(({ isNew }) => !isNew || isDown || told.has(id));
     const isMissed = !shard.isRunning && (told.has(id) || ageOf(shard.missedSince, Date.parse(now)) > limitMs);

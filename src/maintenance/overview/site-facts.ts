@@ -51,7 +51,8 @@ export function coveredAccounts(
   { identities }: SiteFacts,
   targets: Pick<Targets, "streams" | "exclude">,
 ): readonly string[] {
-  const [isCovered, isExcluded] = [coverage(targets), streamMatcher(targets.exclude)];
+  const isCovered = coverage(targets);
+  const isExcluded = streamMatcher(targets.exclude);
   return identities
     .filter(({ identity: account, streams, isUnseen }) =>
       isUnseen ? !isExcluded({ account, stream: "*" }) : streams.some((stream) => isCovered({ account, stream })),

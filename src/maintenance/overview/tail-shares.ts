@@ -23,7 +23,8 @@ export class TailShares {
   /** See `RepositoryFacts.tailShares`. A stream whose record cannot be read is left out. */
   async read(facts: RepositoryFacts, now: Date): Promise<ReadonlyMap<string, number>> {
     const slow = new Set(overviewOf(judgedFacts(facts), now).streams.filter(missesBackWithin).map(keyOf));
-    const [needed, shares] = [new Map<string, number | null>(), new Map<string, number>()];
+    const needed = new Map<string, number | null>();
+    const shares = new Map<string, number>();
     for (const entry of facts.streams.filter((one) => slow.has(keyOf(one)))) {
       const name = `${keyOf(entry)} ${entry.takenAt}`;
       const share = this.#known.has(name) ? this.#known.get(name) : await this.#shareOf(entry, now).catch(ignoring());

@@ -115,7 +115,8 @@ describe("the cause of a late account", () => {
   const reason = finding("refused", { stream: "*" });
 
   it("is the repository, else the agent's backup, else the last run, else a stalled stream", () => {
-    const [repository, backup] = [failure("repository"), failure("backup")];
+    const repository = failure("repository");
+    const backup = failure("backup");
     assert.equal(causeOf({ stalled: "B", reason, failures: { backup, repository } }), "repository");
     assert.equal(causeOf({ stalled: "B", reason, failures: { backup } }), "backup");
     assert.equal(causeOf({ stalled: "B", reason }), "refused");

@@ -111,7 +111,8 @@ async function compareShared(context: Comparing, info: StreamInfo, both: Sequenc
     done += messages;
     onMessages?.(Math.min(done, total), total);
   };
-  let [changed, missed] = [new SequenceRanges(), new SequenceRanges()];
+  let changed = new SequenceRanges();
+  let missed = new SequenceRanges();
   for (const { shared, ...range } of parts) {
     const found = await compareSegments(context, { record, info }, { ...range, onMessages: count });
     changed = changed.union(found.changed);

@@ -34,7 +34,8 @@ describe("the keys of a repository that are rotated or removed", () => {
   it("RP-22: after a rotation older data opens, and the old keys cannot open new data", async () => {
     await inTemporaryDirectory(async (directory) => {
       const place = new DiskStore(directory);
-      const [owner, next] = [await holder(), await holder()];
+      const owner = await holder();
+      const next = await holder();
       const before = await Repository.init(place, owner);
       const old = await store(before.messageWriter(), "old");
       await before.keyRing.add(await holder());
@@ -57,7 +58,8 @@ describe("the keys of a repository that are rotated or removed", () => {
   it("RP-24: after an interrupted rotation, the only key that opens a snapshot cannot be removed", async () => {
     await inTemporaryDirectory(async (directory) => {
       const place = new DiskStore(directory);
-      const [owner, next] = [await holder(), await holder()];
+      const owner = await holder();
+      const next = await holder();
       await Repository.init(place, owner);
       const dying = watchedStore(place, async ({ kind }, work) => {
         if (kind === "delete") throw new Error("killed");
@@ -66,7 +68,8 @@ describe("the keys of a repository that are rotated or removed", () => {
       await assert.rejects((await Repository.open(dying, owner.unlock)).keyRing.rotate(next), /killed/);
       await refuseLosingKeys(await Repository.open(place, owner.unlock));
       const after = await Repository.open(place, next.unlock);
-      const [started, finished] = ["2026-01-01T00:00:00.000Z", "2026-01-01T00:00:01.000Z"];
+      const started = "2026-01-01T00:00:00.000Z";
+      const finished = "2026-01-01T00:00:01.000Z";
       const content = { tool: "", server: "", streams: [], unexpected: [], addedBytes: 0 };
       await after.writeSnapshot({ id: snapshotId(new Date(finished)), started, finished, ...content });
       await refuseLosingKeys(after);
@@ -78,7 +81,8 @@ describe("the keys of a repository that are rotated or removed", () => {
   it("RP-23: a key that reads messages always stays", async () => {
     await inTemporaryDirectory(async (directory) => {
       const place = new DiskStore(directory);
-      const [owner, host] = [await holder(), await holder()];
+      const owner = await holder();
+      const host = await holder();
       const made = await Repository.init(place, owner);
       await assert.rejects(made.keyRing.remove(made.keyRing.id), /repository's only key/);
       const writeOnly = await made.keyRing.add(host, { messages: false });
@@ -95,7 +99,9 @@ describe("the keys of a repository that are rotated or removed", () => {
   it("RP-28: a key that the store keeps is reported, reads on, writes nothing and can be removed later", async () => {
     let isLocked = true;
     const place = refusingStore(new MemoryStore(), () => isLocked);
-    const [owner, leaked, next] = [await holder(), await holder(), await holder()];
+    const owner = await holder();
+    const leaked = await holder();
+    const next = await holder();
     const { keyRing } = await Repository.init(place, owner);
     const id = await keyRing.add(leaked);
     await assert.rejects(keyRing.remove(id), { code: "DELETION_REFUSED", message: /can still unlock the repository/ });
@@ -115,10 +121,12 @@ describe("the keys of a repository that are rotated or removed", () => {
     const clock = new SleeplessClock();
     context.mock.method(systemClock, "monotonic", clock.monotonic);
     const place = new MemoryStore();
-    const [owner, host] = [await holder(), await holder()];
+    const owner = await holder();
+    const host = await holder();
     const made = await Repository.init(place, owner);
     await made.keyRing.add(host);
-    const [same, other] = [await Repository.open(place, owner.unlock), await Repository.open(place, host.unlock)];
+    const same = await Repository.open(place, owner.unlock);
+    const other = await Repository.open(place, host.unlock);
     const writer = same.messageWriter();
     await store(writer, "old");
     await rotateKeys({ clock }, made, { dryRun: false, removeOthers: true, holder: async () => owner });

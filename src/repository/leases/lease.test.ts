@@ -55,7 +55,8 @@ describe("the lease on a store that overwrites", () => {
   it("has one holder again within two renewals after somebody has emptied its folder", async () => {
     for (let renewals = 5; renewals < 9; renewals++) {
       const world = new AgentWorld({ overwrites: true });
-      const [first, second] = [agentIn(world, "first").lease, agentIn(world, "second").lease];
+      const first = agentIn(world, "first").lease;
+      const second = agentIn(world, "second").lease;
       for (let done = 0; done < renewals; done++, await world.time.advance(renewEveryMs)) assert.ok(await first.ask());
       world.objects.clear();
       assert.ok(await second.ask());

@@ -130,7 +130,8 @@ export class Lease {
 
   /** After anything but a plain success, the listing has to decide. */
   async #renewUnlisted(): Promise<boolean> {
-    const [left, since] = [this.#unlisted, this.#since];
+    const left = this.#unlisted;
+    const since = this.#since;
     this.#unlisted = 0;
     if (left === 0 || since === undefined || !this.#isReliable(since)) return false;
     const outcome = await this.#renew(this.#number, since, this.#clocks());

@@ -12,7 +12,8 @@ export const shardWord = ({ index, count }: Shard): string => `${index}-of-${cou
 /** A store for a `Lease`, which puts the leases and claims of one shard under names of their own. */
 export function shardLeaseStore(store: Store, shard: Shard): Store {
   const own = `${shardLeasePrefix}${shardWord(shard)}-`;
-  const [leases, claims] = [`${own}lease-`, `${own}claim-`];
+  const leases = `${own}lease-`;
+  const claims = `${own}claim-`;
   const stored = (name: string): string => name.replace(leasePrefix, leases).replace(claimPrefix, claims);
   return changedStore(store, {
     list: async (prefix, after) =>

@@ -27,7 +27,8 @@ export async function heldChains(
   const isSame = repository.readsMessages ? byMessage(repository) : await byChain(context, repository, snapshot);
   const isHeld = async (own: readonly Change[]): Promise<boolean> => {
     const last = own.at(-1) as Change;
-    const [entry, mark] = [entries.get(keyOf(last)), last.marks.at(-1)];
+    const entry = entries.get(keyOf(last));
+    const mark = last.marks.at(-1);
     if (!entry || mark?.sequence !== last.came.last) return false;
     const record = await repository.readRecord(entry.record);
     const hasAll = ([first, end]: readonly [number, number]): boolean =>

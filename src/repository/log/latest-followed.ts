@@ -82,7 +82,8 @@ const stopsWithinMs = 10_000;
 
 /** A restore keeps a stream's sequences and times, so a chain of the old servers would seem to continue the new ones'. */
 function isOfFormerServers(chain: readonly Change[], movedAt: string): boolean {
-  const [first, last] = [chain[0], chain.at(-1)];
+  const first = chain[0];
+  const last = chain.at(-1);
   const beganLater = first?.number === 0 && first.previous >= movedAt;
   return !beganLater && Date.parse(last?.previous ?? "") < Date.parse(movedAt) + stopsWithinMs;
 }

@@ -21,7 +21,8 @@ describe("the keys of a repository", () => {
   });
 
   it("RP-21: a data key that this process has unwrapped stays closed to other keys", async () => {
-    const [owner, other] = [await newKeyPair(), await newKeyPair()];
+    const owner = await newKeyPair();
+    const other = await newKeyPair();
     const dataKey = new Uint8Array(32).fill(7);
     const wrapped = await wrapDataKey(dataKey, owner);
     for (let read = 0; read < 2; read++) assert.deepEqual(await unwrapDataKey(wrapped, [owner, other]), dataKey);
@@ -31,12 +32,15 @@ describe("the keys of a repository", () => {
   it("RP-21: a write-only key opens the catalogue but no messages", async () => {
     await inTemporaryDirectory(async (directory) => {
       const store = new DiskStore(directory);
-      const [owner, host] = [await newKeyPair(), await newKeyPair()];
+      const owner = await newKeyPair();
+      const host = await newKeyPair();
       const made = await Repository.init(store, { recipients: [owner.recipient] });
       await made.keyRing.add({ recipients: [host.recipient] }, { messages: false });
       const writing = await Repository.open(store, { identities: [host.identity as string] });
-      const [messages, records] = [writing.messageWriter(), writing.recordWriter()];
-      const [message, record] = [await messages.add(Buffer.from("m")), await records.add(Buffer.from("r"))];
+      const messages = writing.messageWriter();
+      const records = writing.recordWriter();
+      const message = await messages.add(Buffer.from("m"));
+      const record = await records.add(Buffer.from("r"));
       await messages.finish();
       await records.finish();
       assert.equal(Buffer.from(await writing.readPiece(record)).toString(), "r");

@@ -87,7 +87,8 @@ export function decodeTable(
     throw damaged;
   const kept = new SequenceRanges();
   for (let at = prefixBytes; at < table.length - checksumBytes; at += rangeBytes) {
-    const [offset, length] = [table.readUInt32LE(at), table.readUInt32LE(at + 4)];
+    const offset = table.readUInt32LE(at);
+    const length = table.readUInt32LE(at + 4);
     const touchesPrevious = kept.count > 0 && offset <= kept.last + 1;
     if (length === 0 || touchesPrevious) throw damaged;
     kept.appendRun(offset, offset + length - 1);

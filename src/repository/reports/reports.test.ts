@@ -11,7 +11,8 @@ import { listReports, readReport, writeReport } from "./reports.ts";
 describe("reports in a repository", () => {
   it("can be written and read with a write-only key, and outlast forget and prune", async () => {
     await inTemporaryDirectory(async (directory) => {
-      const [owner, host] = [await newKeyPair(), await newKeyPair()];
+      const owner = await newKeyPair();
+      const host = await newKeyPair();
       const store = new DiskStore(directory);
       const repository = await Repository.init(store, { recipients: [owner.recipient] });
       await repository.keyRing.add({ recipients: [host.recipient] }, { messages: false });

@@ -135,7 +135,8 @@ export async function recordRestore(
   { durationMs }: TimedReport = {},
 ): Promise<void> {
   const runs = await lastRuns(repository);
-  const [entries, site] = [mergeEntries(runs), runs.at(-1)?.site];
+  const entries = mergeEntries(runs);
+  const site = runs.at(-1)?.site;
   const followed = await withFollowed(repository, entries);
   const now = (await repository.store.now()).toISOString();
   const streams: RestoreRecord[] = [];

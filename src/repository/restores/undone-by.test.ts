@@ -9,7 +9,8 @@ import { undoneBy } from "./undone-by.ts";
 
 type Restored = Parameters<typeof undoneBy>[2];
 
-const [firstTime, lastTime] = ["2026-03-01T00:00:00.000000002Z", "2026-03-02T00:00:00.000000002Z"];
+const firstTime = "2026-03-01T00:00:00.000000002Z";
+const lastTime = "2026-03-02T00:00:00.000000002Z";
 const placeIn = (pack: string): PiecePlace => ({ pack, offset: 0, length: 1 });
 
 /** Eight messages, from 11 to 20. */

@@ -135,7 +135,9 @@ describe("a repository with concurrent writers", () => {
     assert.equal(await prune(), 0, "a dry run shortens no grace");
 
     // The disk is full, and this prune stops at its first pack, as if it were slow.
-    const [room, { writeNote }, remove] = [world.objects.size, catalogue, catalogue.store.delete];
+    const room = world.objects.size;
+    const { writeNote } = catalogue;
+    const remove = catalogue.store.delete;
     const full = mock.method(catalogue, "writeNote", (name: string, content: object) =>
       world.objects.size < room ? writeNote(name, content) : Promise.reject(new RelightError("FILE_SYSTEM", "full")),
     );

@@ -23,7 +23,8 @@ async function backUp(repository: Repository): Promise<string> {
 
 describe("a store that refuses deletions", () => {
   it("RP-25: makes no backup dearer than the one before, and a later prune removes the notes", async () => {
-    let [isLocked, requests] = [true, 0];
+    let isLocked = true;
+    let requests = 0;
     const store = watchedStore(
       refusingStore(new MemoryStore(), () => isLocked),
       ({ name }, work) => {

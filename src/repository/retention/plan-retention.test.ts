@@ -35,7 +35,9 @@ function kept(streams: readonly StreamBackups[], policy: ForgetPolicy, facts: Pa
 }
 
 describe("the plan of retention", () => {
-  const [logs, ledger, other] = [backupsOf("LOGS_EU"), backupsOf("LEDGER"), backupsOf("OTHER")];
+  const logs = backupsOf("LOGS_EU");
+  const ledger = backupsOf("LEDGER");
+  const other = backupsOf("OTHER");
   const perStream = [
     { match: "LOGS_*", last: 1 },
     { match: "LEDGER", daily: 4, yearly: 7 },

@@ -349,7 +349,9 @@ describe("the result of a prune", () => {
   });
 
   it("is the sum of all sites, with the trouble that any of them has with locks", async () => {
-    const [plain, failing, warning] = [new PlainCatalogue(), await withEachKind(), await withEachKind()];
+    const plain = new PlainCatalogue();
+    const failing = await withEachKind();
+    const warning = await withEachKind();
     const lockFailure = new RelightError("LOCKS_NOT_RENEWED", "some are left", { context: { renewed: 2 } });
     failing.store.renewLocks = () => Promise.reject(lockFailure);
     warning.store.renewLocks = async () => ({ renewed: 3, warning: "too short" });

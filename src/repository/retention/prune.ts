@@ -229,7 +229,9 @@ async function readNeeds(
   unwanted: ReadonlySet<string>,
   onProgress: PruneListener | undefined,
 ): Promise<Record<"wanted" | "others" | "siteRecords", ReadonlySet<string>>> {
-  const [wanted, others, siteRecords] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const wanted = new Set<string>();
+  const others = new Set<string>();
+  const siteRecords = new Set<string>();
   const names = await repository.snapshots();
   let done = 0;
   await inParallel(names, concurrency, async (name) => {

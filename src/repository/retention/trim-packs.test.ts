@@ -221,7 +221,8 @@ describe("removing one stream's backups from shared packs", () => {
 
   it("RT-16: a locked bucket gets one generation of a pack, and the old objects get no new lock", async () => {
     const { store, repository } = await story.clone();
-    let [isLocked, renewed] = [true, [] as readonly string[]];
+    let isLocked = true;
+    let renewed = [] as readonly string[];
     const bucket = changedStore(
       refusingStore(store, () => isLocked),
       {

@@ -80,7 +80,8 @@ class Trimmer {
   /** The second step. Returns the pack if it needs a new generation. */
   async dropOldObjects(need: PackNeed): Promise<readonly PackNeed[]> {
     const { pack, needed } = need;
-    const [newest, older] = [newestOf(pack), pack.objects?.slice(0, -1) ?? []];
+    const newest = newestOf(pack);
+    const older = pack.objects?.slice(0, -1) ?? [];
     if (older.length === 0) return unusedBytes(need) > 0 ? [need] : [];
     const { now, graceMs, dryRun } = this.#options;
     const { store } = this.#repository;

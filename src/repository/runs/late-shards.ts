@@ -75,7 +75,8 @@ export async function lateShards(
   };
   const late: LateShard[] = [];
   for (let index = 0; index < count; index++) {
-    const [shard, last] = [{ index, count }, runs.get(index)?.at(-1)];
+    const shard = { index, count };
+    const last = runs.get(index)?.at(-1);
     if (last && (await isInRound(last, index))) continue;
     const isOverdue = !last || Number(now) - Number(last.time) > 1.5 * periodMs;
     late.push({ shard, lastAt: last?.time, isOverdue, lacksBackup: !(await hasBackup(shard)) });

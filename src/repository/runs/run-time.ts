@@ -64,7 +64,8 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
  * also happens if the server shared the wrong clock, but then they lie close together and far ahead.
  */
 async function wasTimeRight(timeline: SnapshotOrder, future: readonly SnapshotName[], now: Date): Promise<boolean> {
-  const [first, last] = [future[0] as SnapshotName, future.at(-1) as SnapshotName];
+  const first = future[0] as SnapshotName;
+  const last = future.at(-1) as SnapshotName;
   if (!isInFuture(new Date(await timeline.serverTime(last)), now)) return false;
   const hasJumped = Number(first.time) - Number(now) > Number(last.time) - Number(first.time);
   return !hasJumped || isInFuture(timeline.created, now);

@@ -14,7 +14,8 @@ type Run = SnapshotName & { readonly started: string };
 
 /** A snapshot of a shard such as "1/4", or of "all". */
 function run(text: string, at: number, tookMs = 1): Run {
-  const [shard, time] = [parseShard(text), new Date(start + at)];
+  const shard = parseShard(text);
+  const time = new Date(start + at);
   const id = snapshotId(time, randomPart(shard));
   return { id, name: `snapshots/${id}`, time, shard, started: new Date(start + at - tookMs).toISOString() };
 }

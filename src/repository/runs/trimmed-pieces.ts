@@ -41,7 +41,8 @@ export function findTrimmedAway(
     const doubtful = backups.filter((backup) => packsOfStored(backup).some((pack) => trimmed.has(pack)));
     const latest = doubtful.length > 0 ? await latestEntries(catalogue, undefined, shard) : undefined;
     const read = (place: PiecePlace): Promise<Uint8Array> => catalogue.readPiece(place);
-    const [wanted, vouched] = [new NeededPieces(read), new NeededPieces(read)];
+    const wanted = new NeededPieces(read);
+    const vouched = new NeededPieces(read);
     await inParallel(doubtful, concurrency, async (backup) => {
       const last = latest?.get(keyOf(backup))?.record;
       if ("record" in backup && last && pieceLocationKey(last) === pieceLocationKey(backup.record)) return;

@@ -71,10 +71,8 @@ describe("site records", () => {
 
   it("SR-3: keep what a silent server or domain had", async () => {
     const repository = await newRepository();
-    const [hub, leaf] = [
-      { domain: "hub", streams: ["S"] },
-      { domain: "leaf", streams: ["T"] },
-    ];
+    const hub = { domain: "hub", streams: ["S"] };
+    const leaf = { domain: "leaf", streams: ["T"] };
     const servers = [server("leaf", "leaf"), server("n1", "hub"), server("n2", "hub")];
     const whole = await writeSiteRecord(repository, survey([account("A", 1, [hub, leaf])], { servers }), new Date(0));
     const gaps = [{ about: "server n2", text: "it does not answer" }];
@@ -87,7 +85,8 @@ describe("site records", () => {
   });
 
   it("SR-5, SR-7: stay as long as a snapshot needs them, and go with it into a copy", async () => {
-    const [repository, copy] = [await newRepository(), await newRepository()];
+    const repository = await newRepository();
+    const copy = await newRepository();
     const runs = [];
     for (let iat = 1; iat <= 18; iat++) runs.push(await backUp(repository, survey([account("A", iat)])));
     await forgetSnapshots(repository, { only: runs.slice(2, -1).map(({ snapshot }) => snapshot) });

@@ -21,7 +21,8 @@ export const hasMovedSince = (opened: KnownSite, now: KnownSite): boolean =>
  */
 export function untilMoved(repository: OfSite, onMoved?: (error: RelightError) => void): OfSite {
   const { site } = repository;
-  let [lastNote, lookedAt] = [noteName(site), Number.NEGATIVE_INFINITY];
+  let lastNote = noteName(site);
+  let lookedAt = Number.NEGATIVE_INFINITY;
   const look = async (): Promise<void> => {
     const began = systemClock.monotonic();
     const note = (await listOwn(repository.store, notePrefix(site)).catch(unlessWithheld))?.at(-1)?.name ?? lastNote;

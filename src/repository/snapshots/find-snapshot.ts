@@ -54,7 +54,8 @@ function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): S
   // People leave out the milliseconds that an id has.
   const end = at.getTime() + (at.getMilliseconds() === 0 ? 999 : 0);
   const earlier = all.filter(({ time }) => time.getTime() <= end);
-  const [last, exact] = [earlier.at(-1), earlier.filter(({ time }) => time >= at)];
+  const last = earlier.at(-1);
+  const exact = earlier.filter(({ time }) => time >= at);
   const snapshot = at.toISOString();
   if (!last)
     throw new RelightError("SNAPSHOT_NOT_FOUND", `no snapshot found at or before ${snapshot}`, {

@@ -17,7 +17,8 @@ async function search(backupIn: (index: number) => number | undefined): Promise<
   let reads = 0;
   const readSnapshot = async ({ time }: SnapshotName): Promise<Snapshot> => {
     reads++;
-    const [takenAt, when] = [backupIn(+time), time.toISOString()];
+    const takenAt = backupIn(+time);
+    const when = time.toISOString();
     return {
       started: when,
       finished: when,

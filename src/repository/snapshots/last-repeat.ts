@@ -29,7 +29,8 @@ export async function lastRepeat(
   };
   const first = await backupsAt(from);
   if (first === undefined) return from;
-  let [same, other] = [from, names.length];
+  let same = from;
+  let other = names.length;
   // Most such streams never come back, so the last snapshot is tried first.
   for (let index = other - 1; index > same; index = (same + other) >> 1) {
     if ((await backupsAt(index)) === first) same = index;

@@ -27,7 +27,8 @@ type ByTrust = Readonly<Record<"past" | "trusted" | "future", readonly SnapshotN
 async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future }: ByTrust): Promise<readonly Move[]> {
   const isAfter = async (one: SnapshotName | undefined, other: SnapshotName | undefined): Promise<boolean> => {
     if (one === undefined || other === undefined) return false;
-    const [later, earlier] = [await evidence.stored(one), await evidence.stored(other)];
+    const later = await evidence.stored(one);
+    const earlier = await evidence.stored(other);
     return later !== undefined && earlier !== undefined && continues(later, earlier);
   };
   const places: { readonly name: SnapshotName; readonly index: number }[] = [];
@@ -93,7 +94,8 @@ async function firstOf(
   names: readonly SnapshotName[],
   passes: (name: SnapshotName) => Promise<boolean>,
 ): Promise<number> {
-  let [low, high] = [0, names.length];
+  let low = 0;
+  let high = names.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (await passes(names[middle] as SnapshotName)) high = middle;

@@ -51,7 +51,8 @@ describe("the index of a record", () => {
       for (let run = 0; run < 40; run++) await records.store([...records.last.segments, ...records.segments(1)]);
       return records.written;
     };
-    const [short, long] = [await costAt(300), await costAt(3_000)];
+    const short = await costAt(300);
+    const long = await costAt(3_000);
     assert.ok(long < 1.1 * short, `${short} and ${long} bytes`);
   });
 

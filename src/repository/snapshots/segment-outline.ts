@@ -55,7 +55,11 @@ const maxSlicedSegments = 128;
 const rollupHeader = Buffer.from("\nNats-Rollup:");
 const keyHeader = Buffer.from("\nKV-Operation:");
 const deletedObject = Buffer.from('"deleted":true');
-const [dollar, space, dot, letterM, letterO] = [36, 32, 46, 77, 79];
+const dollar = 36;
+const space = 32;
+const dot = 46;
+const letterM = 77;
+const letterO = 79;
 
 /** Collects the outline of one segment. */
 export class OutlineBuilder {

@@ -62,7 +62,8 @@ export class PagedListing {
     let stride: number | undefined;
     while (!isAtEnd(full, prefix)) {
       const times = timesOf(full);
-      const [first = 0, last = 0] = [times[0], times.at(-1)];
+      const first = times[0] ?? 0;
+      const last = times.at(-1) ?? 0;
       const halfPageMs = Math.max(1, (last - first) / 2);
       // Near the end, or with times from the future, the next page is the best guess.
       const isNear = tooLate - last <= 2 * halfPageMs;

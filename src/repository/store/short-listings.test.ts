@@ -10,7 +10,8 @@ const hourMs = 3_600_000;
 
 /** Writes a snapshot in which the stream has got as far as `lastSequence`. */
 async function write(repository: Repository, ms: number, lastSequence: number): Promise<string> {
-  const [id, time] = [snapshotId(new Date(ms)), new Date(ms).toISOString()];
+  const id = snapshotId(new Date(ms));
+  const time = new Date(ms).toISOString();
   const record = { pack: "0".repeat(32), offset: 0, length: 1 };
   const entry = { account: "A", stream: "S", record, packs: [], messages: 1, lastSequence };
   const content = { tool: "", server: "", unexpected: [], addedBytes: 0, started: time, finished: time };
@@ -24,7 +25,8 @@ describe("a short listing of snapshots", () => {
     const repository = await Repository.init(store, undefined);
     const now = Date.now();
     const assertEnd = async (isShort: boolean, lastSequence: number): Promise<void> => {
-      const [newest, all] = [await repository.snapshots({ newest: true }), await repository.snapshots()];
+      const newest = await repository.snapshots({ newest: true });
+      const all = await repository.snapshots();
       assert.deepEqual(newest, all.slice(-Math.max(newestRuns, newest.length)));
       assert.equal(newest.length < all.length, isShort);
       assert.equal((await latestEntries(repository)).get("A/S")?.lastSequence, lastSequence);

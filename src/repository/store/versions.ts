@@ -41,7 +41,8 @@ export async function withOriginals(
   if (history === undefined) return objects;
   const originals = new Map<string, OriginalObject>();
   const ifOverwritten: PickVersions = (versions) => {
-    const [original, last] = [findOriginalVersion(versions), versions.at(-1)];
+    const original = findOriginalVersion(versions);
+    const last = versions.at(-1);
     return original && last && original !== last ? [original, last] : [];
   };
   for (const folder of new Set(objects.flatMap(({ name }) => (isWrittenOnce(name) ? folderOf(name) : [])))) {

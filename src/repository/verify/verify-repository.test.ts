@@ -383,10 +383,8 @@ describe("what a verification covers", () => {
     // The first roll is for the pack of the record.
     let rolls = 0;
     context.mock.method(Math, "random", () => (rolls++ === 0 ? 0 : 0.5));
-    const [lucky, unlucky] = [
-      await verifyRepository(small.open(), { share: 0.01 }),
-      await verifyRepository(small.open(), { share: 0.01 }),
-    ];
+    const lucky = await verifyRepository(small.open(), { share: 0.01 });
+    const unlucky = await verifyRepository(small.open(), { share: 0.01 });
     assert.deepEqual([lucky.messages, unlucky.messages, unlucky.read], [3, 3, 1]);
   });
 
@@ -424,9 +422,11 @@ describe("RP-31, RP-37: a verification after one that found damage", () => {
 
   it("repeats that damage with a key that cannot read messages, but not that of a pack which is back", async () => {
     const written = await WrittenRepository.init();
-    const [first, second] = [await written.messages(), await written.messages()];
+    const first = await written.messages();
+    const second = await written.messages();
     await written.snapshot(1, [await written.backup("ORDERS", [...first, ...second])]);
-    const [changed, away] = [objectOf(first[0]), objectOf(second[0])];
+    const changed = objectOf(first[0]);
+    const away = objectOf(second[0]);
     const bytes = await written.store.get(away);
     await written.change(changed, flipped);
     await written.change(away, missing);

@@ -174,7 +174,8 @@ async function newerOfPredecessor(
 ): Promise<Route["newer"]> {
   const newestOf = async (one: KnownSite) => (await repository.ofSite(one).snapshots({ newest: true })).at(-1);
   for (const former of sites.filter(({ successor, ended }) => successor === site.id && ended === "moved-in")) {
-    const [theirs, own] = [await newestOf(former), await newestOf(site)];
+    const theirs = await newestOf(former);
+    const own = await newestOf(site);
     if (theirs && (!own || own.time < theirs.time)) return { site: former.name, id: theirs.id };
   }
   return undefined;

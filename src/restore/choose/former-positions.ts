@@ -69,7 +69,8 @@ export async function withFollowedPosition(
   former: FormerConsumer,
 ): Promise<FormerConsumer> {
   if (former.backup === undefined || former.cause === "ahead") return former;
-  let [low, high] = [Date.parse(former.backup), Date.parse(former.foundAt) - 1];
+  let low = Date.parse(former.backup);
+  let high = Date.parse(former.foundAt) - 1;
   const lastState = (await statesAt(repository, new Date(high), { withSafety: true })).get(keyOf(stream));
   let best = lastState?.entry.record.followed && (await consumerAt(repository, stream, former.name, new Date(low)));
   if (!best) return former;

@@ -86,7 +86,8 @@ export class LossesInLog {
   ): Promise<readonly Continuation[]> {
     this.#recent ??= this.#readRecent();
     const recent = await this.#recent;
-    const [first, last] = [Date.parse(entry.takenAt) - marginMs, Date.parse(end) + marginMs];
+    const first = Date.parse(entry.takenAt) - marginMs;
+    const last = Date.parse(end) + marginMs;
     if (recent === undefined || (first < recent.from && !isCertain)) return [];
     const { chains } =
       first < recent.from
@@ -111,7 +112,8 @@ function beforeLosses(span: Span, changes: readonly Change[], states: readonly S
     followedRecord({ record, takenAt: entry.takenAt }, changes.slice(0, changes.indexOf(state) + 1), held);
   const found: SeenChange[] = [];
   for (let index = states.length - 1; index >= 0 && found.length < maxStates; index--) {
-    const [state, next] = [states[index] as SeenChange, states[index + 1]];
+    const state = states[index] as SeenChange;
+    const next = states[index + 1];
     if (state.seen.state.messages === 0 || next?.seen.gone.count === 0) continue;
     const known = recordAt(state);
     if (lossBetween(known, later, true) !== "messages-lost") continue;

@@ -161,7 +161,8 @@ describe("a stream of a run without a journal", () => {
 
   it("replaces a stream that a cluster will never start, if an interrupted run has left it unused", async () => {
     const abandoned = (info: StreamInfo): StreamInfo => ({ ...info, cluster: { leader: "n1" } });
-    const [stream, verdict] = [abandoned(unused({ num_replicas: 3 })), "other" as const];
+    const stream = abandoned(unused({ num_replicas: 3 }));
+    const verdict = "other" as const;
     await assertDecisions({
       continued: [{ stream, isContinued: true }, "delete S, create"],
       "a new run": [{ stream, verdict }, "refuse, exists"],
@@ -170,7 +171,8 @@ describe("a stream of a run without a journal", () => {
   });
 
   it("has its own temporary streams deleted, and no others", async () => {
-    const [own, foreign] = [interimNames.origin("S", id), interimNames.origin("T", id)];
+    const own = interimNames.origin("S", id);
+    const foreign = interimNames.origin("T", id);
     const others = [own, foreign].map((name) => sketchStream({}, { name, subjects: [interimNames.originSubject(id)] }));
     await assertDecisions({
       free: [{ others }, `delete ${own}, create`],

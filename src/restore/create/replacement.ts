@@ -82,7 +82,8 @@ export class Replacement implements SwapContent {
     const { session, journal, origins, wait } = this.#job;
     const planned = this.#prepared.live.existing?.state;
     const { sent, deleted, overtaken, ...swapped } = await this.#notingPutBack(() => this.#swap.run());
-    const [done, info] = [sent as ExecutedRestore, swapped.info as StreamInfo];
+    const done = sent as ExecutedRestore;
+    const info = swapped.info as StreamInfo;
     const seconds = (clockOf(this.#context).now() - this.#started) / 1000;
     const { plan, live } = this.#prepared;
     const [first, ...rivals] = deleted.map(({ taken }) => taken.saved);

@@ -99,7 +99,8 @@ describe("the scheduler", () => {
     await fc.assert(
       fc.asyncProperty(fc.array(one, { maxLength: 10 }), async (given) => {
         const tasks = given.map((rest, index) => ({ key: String(index), ...rest }));
-        const [order, priorities] = [keys(inOrder(tasks)), inheritedPriorities(tasks)];
+        const order = keys(inOrder(tasks));
+        const priorities = inheritedPriorities(tasks);
         const running = new Set<(typeof tasks)[number]>();
         const done: string[] = [];
         await runTasks(tasks, {

@@ -18,7 +18,8 @@ export class HostJournal implements SwapJournal {
     const notes = [...this.#pending.found, ...this.#ownOf(stream)]
       .flatMap(({ restore: { merge, ...note } }) => (merge && note.stream === stream ? [{ ...note, ...merge }] : []))
       .sort((a, b) => (a.since < b.since ? -1 : 1));
-    const [first, last] = [notes[0], notes.at(-1)];
+    const first = notes[0];
+    const last = notes.at(-1);
     if (!first || !last) return undefined;
     const stored = await Promise.all(notes.map(({ saved }) => readBackup(saved)));
     return {

@@ -3,7 +3,8 @@ import { describe, it } from "node:test";
 import type { DataGap, PlainDataInBackup, PlainLossReport } from "../plan/loss-report.ts";
 import { lossReportLines } from "./loss-report-text.ts";
 
-const [backup, until] = ["2026-12-18T03:05:00.000Z", "2026-12-18T03:10:00.000Z"];
+const backup = "2026-12-18T03:05:00.000Z";
+const until = "2026-12-18T03:10:00.000Z";
 const window = "between 2026-12-18 03:05:00 UTC and 2026-12-18 03:10:00 UTC";
 
 const linesOf = (report: Partial<PlainLossReport>): readonly string[] =>

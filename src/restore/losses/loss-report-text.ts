@@ -201,7 +201,8 @@ const unsavedText = ({ atLeast }: DataGap): string =>
   `no backup was found, so no messages can be restored${atLeast ? ` (at least ${groupDigits(atLeast)} lost)` : ""}.`;
 
 function gapText(gap: DataGap): string {
-  const [from, until] = [gap.from === null ? "the backup" : timeText(gap.from), timeText(gap.until)];
+  const from = gap.from === null ? "the backup" : timeText(gap.from);
+  const until = timeText(gap.until);
   const window = from === until ? `around ${until}` : `between ${from} and ${until}`;
   const span =
     from === until || gap.from === null ? `${from === until ? "around" : "up to"} ${until}` : `${from} to ${until}`;

@@ -41,7 +41,8 @@ export async function cancelUndo(
   using lock = new StreamLock(context, api);
   await lock.take([stream]);
   const journal = await openJournal();
-  const [unfinished, info] = [await journal.unfinished(stream), await api.findStream(stream)];
+  const unfinished = await journal.unfinished(stream);
+  const info = await api.findStream(stream);
   const { stage } = holderOf(info);
   // Without a note, nothing shows that a blocked stream is the one from before the swap.
   if (unfinished?.saved.length || stage === "restored" || (stage && !unfinished) || (unfinished && !info)) {

@@ -138,7 +138,8 @@ const maxOverheadBytes = 4_096;
 /** An upper bound on the messages that the stream's own settings can have removed. */
 function countPossibleEvictions({ before, after, maxPayload }: QueueInterval): number {
   const unbounded = Number.POSITIVE_INFINITY;
-  const [config, laterConfig] = [before.config, after.config];
+  const config = before.config;
+  const laterConfig = after.config;
   const isEverSet = (name: string): boolean => Boolean(config[name] || laterConfig[name]);
   const wasLowered = limitNames.some((name) => limitOf(laterConfig[name]) < limitOf(config[name]));
   if (wasLowered || config.retention !== laterConfig.retention) return unbounded;

@@ -37,7 +37,8 @@ describe("a merge whose restore has made no consumers", () => {
   for (const accident of testedCases(["purge"], "deletion")) {
     for (const when of ["before", "after"] as const) {
       it(`MG-44: has its consumers after a ${accident}, and a second failure ${when} it deletes the leftover`, async () => {
-        const [name, { session }] = [`${accident}_${when}`, story.server];
+        const name = `${accident}_${when}`;
+        const { session } = story.server;
         const { api } = session;
         const scene = await new UndoScene(
           name,
@@ -80,7 +81,8 @@ describe("a merge whose restore has made no consumers", () => {
     "MG-44: has an ephemeral consumer that was in use, although no message came during the merge",
     widens,
     async () => {
-      const [name, { session }] = ["idle", story.server];
+      const name = "idle";
+      const { session } = story.server;
       const scene = await new UndoScene(
         name,
         session,

@@ -93,7 +93,8 @@ export class MergeSteps {
     this.taken.push(...taken);
     const merging = { ...options, consumers, keepOrder, signal, after: await this.#after(older, newer, step, options) };
     const merge = await this.#withoutDoubles(await findMerge(older, newer, merging), newer, merging);
-    const [olderShift, shift] = [merge.alignment.older.last, merge.alignment.newer.last];
+    const olderShift = merge.alignment.older.last;
+    const shift = merge.alignment.newer.last;
     // Backups of a mirror may move to where the live one has their messages, but nowhere else.
     const moves =
       step === "last" && !live ? this.#movesBackup : step !== "backup" && newer.sequences.count > 0 && shift > 0;

@@ -43,7 +43,8 @@ export async function mergeStream(
   const { session } = job;
   const clock = clockOf(context);
   const started = clock.now();
-  let [planned, content] = [first, new MergedContent(session, first)];
+  let planned = first;
+  let content = new MergedContent(session, first);
   const orderOf = (isBlocked = false): SwapOrder => ({
     work: planned.work,
     keeps: true,

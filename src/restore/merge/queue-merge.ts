@@ -20,7 +20,8 @@ export async function withoutBackupAfterLoss(
   unfinished: UnfinishedMerge | undefined,
   signal: AbortSignal | undefined,
 ): Promise<readonly BackupSource[]> {
-  const [last, earlier] = [backups.at(-1), backups.slice(0, -1)];
+  const last = backups.at(-1);
+  const earlier = backups.slice(0, -1);
   const config = unfinished?.config ?? live?.info.config;
   if (earlier.length === 0 || !config || !removesAcknowledged(config)) return backups;
   if (!(last instanceof RepositorySource) || last.state.isBeforeLoss || last.state.next) return backups;

@@ -65,7 +65,8 @@ export function twinsOf(
       lastSequence: Number.MAX_SAFE_INTEGER,
       open: () => openHistory(source, signal).catch(ignoreUnlessCancelled),
     }));
-  const [origin, subjects] = [config.mirror, filtersOf(config)];
+  const origin = config.mirror;
+  const subjects = filtersOf(config);
   if (!origin || origin.external || !subjects) return [...live, ...backedUp];
   const open = async (wanted: SequenceRanges): Promise<History | undefined> => {
     const history = await openOrigin(session, origin.name, relatives, signal);

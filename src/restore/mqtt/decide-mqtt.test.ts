@@ -7,7 +7,8 @@ import { decideMqtt, type MqttCase } from "./decide-mqtt.ts";
 import { timeBeforeLosses } from "./mqtt-losses.ts";
 
 const all: readonly string[] = Object.values(MqttStream);
-const [one, others] = [all.slice(0, 1), all.slice(1)];
+const one = all.slice(0, 1);
+const others = all.slice(1);
 const inUse = { wanted: all, live: all, mixed: [], begun: [], isInUse: true, hasCleanSessions: false };
 const decide = (ifExists: MqttCase["ifExists"], given: Partial<MqttCase> = {}) =>
   decideMqtt({ ...inUse, ifExists, ...given });

@@ -36,7 +36,8 @@ export async function findMqttLosses({ log, session }: RestoreJob): Promise<read
         : await losses.timesAround(last, states[0]?.entry.takenAt ?? backup);
     // That run may have seen other streams a moment earlier, and those are not from before the loss either.
     const run = seen.seenAt === undefined ? undefined : await snapshotFrom(repository, last, seen.seenAt);
-    const [notBefore, seenAt] = [newestTime([backup, seen.notBefore]), run?.snapshot?.started ?? seen.seenAt];
+    const notBefore = newestTime([backup, seen.notBefore]);
+    const seenAt = run?.snapshot?.started ?? seen.seenAt;
     return { stream, isUnfinished: kind === "unfinished", notBefore, seenAt };
   });
 }

@@ -36,7 +36,8 @@ function wildcardsIn(token: string): number {
 /** Whether a destination fits its source: both or neither end with ">", and it uses only wildcards that exist. */
 function isMapping({ src, dest }: Transform): boolean {
   if (!dest) return true;
-  const [from, to] = [(src || ">").split("."), dest.split(".")];
+  const from = (src || ">").split(".");
+  const to = dest.split(".");
   if (to.includes("*") || to.includes("") || from.includes(">") !== to.includes(">")) return false;
   const wildcards = from.filter((token) => token === "*").length;
   const indexIn = (token: string): number => Number(/^(?:\$(?=\d+$)|\{\{\s*wildcard\s*\()(\d+)/i.exec(token)?.[1] ?? 0);

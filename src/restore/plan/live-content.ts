@@ -53,7 +53,8 @@ export async function liveContent(
  */
 async function lastInCommon(api: JetStreamApi, info: StreamInfo, facts: ArchiveFacts): Promise<number> {
   const { state } = info;
-  const [begins, ends] = [Date.parse(facts.firstTime ?? ""), Date.parse(facts.lastTime ?? "")];
+  const begins = Date.parse(facts.firstTime ?? "");
+  const ends = Date.parse(facts.lastTime ?? "");
   const isOlder = state.first_seq >= facts.firstSequence && Date.parse(state.first_ts) < begins;
   return facts.messages === 0 || isOlder ? 0 : await lastStoredBy(api, info, ends, facts.lastSequence);
 }

@@ -117,7 +117,8 @@ function takesForNew({ last }: LiveCopy, reconnects: boolean, { version, created
 /** Whether a copy has followed the stream from before that was created again: it has the backup's messages then. */
 function hasEarlierHistory({ info, last }: LiveCopy, { existing, lastTime }: CopiedStream): boolean {
   if (!existing || !last || last.identity !== serverHash(existing.created)) return false;
-  const [backedUp, first] = [Date.parse(lastTime ?? ""), Date.parse(existing.state.first_ts)];
+  const backedUp = Date.parse(lastTime ?? "");
+  const first = Date.parse(existing.state.first_ts);
   return Date.parse(info.created) <= backedUp && backedUp < Date.parse(existing.created) && backedUp < first;
 }
 

@@ -90,7 +90,8 @@ export function planLifetimes(
   const ephemeral = awaited.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
   const byLimit = Map.groupBy(ephemeral, (one) => keptLimit(one) ?? ownIdleLimit(one, stream) ?? ephemeralNs);
   for (const [limit, alike] of byLimit) {
-    const [names, span] = [formatConsumerNames(alike), spanText(limit / 1e6)];
+    const names = formatConsumerNames(alike);
+    const span = spanText(limit / 1e6);
     const text = `ephemeral ${names} will be deleted unless a client subscribes within ${span} of the restore`;
     warnings.push({ code: "ephemeral-consumer", text, detail: `${names} within ${span}` });
   }

@@ -142,7 +142,8 @@ function messagesAtLeast(source: RestoreSource, config: StreamConfig): number {
   if ((config.max_msgs ?? -1) > 0) count = Math.min(count, config.max_msgs as number);
   // With tighter limits than in the backup, the number of removed messages cannot be known in advance.
   const tighter = (field: "max_bytes" | "max_msgs_per_subject"): boolean => {
-    const [now, then] = [config[field] ?? -1, source.config[field] ?? -1];
+    const now = config[field] ?? -1;
+    const then = source.config[field] ?? -1;
     return now > 0 && (then <= 0 || now < then);
   };
   if (tighter("max_bytes") || tighter("max_msgs_per_subject")) count = 0;

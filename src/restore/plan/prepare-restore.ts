@@ -276,7 +276,9 @@ export const omittedMessagesText = (count: number, all: number): string =>
 
 function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
   if (!edit) return [];
-  const [from, to, all] = [backup.config.name, edit.config.name, backup.facts.messages];
+  const from = backup.config.name;
+  const to = edit.config.name;
+  const all = backup.facts.messages;
   return [
     ...(from === to ? [] : [`renamed from ${from} to ${to}`]),
     ...(facts.messages < all ? [omittedMessagesText(all - facts.messages, all)] : []),

@@ -27,7 +27,8 @@ export function needsCleanUp(prepared: PreparedRestore, error: unknown, isCluste
 
 /** Whether a failed restore has created this stream, and so may delete it. Pure. */
 export function isOwnStream(found: StreamInfo, prepared: PreparedRestore, times: RunTimes): boolean {
-  const [sent, holder] = [holderOf(prepared.plan), holderOf(found)];
+  const sent = holderOf(prepared.plan);
+  const holder = holderOf(found);
   const wasSentClosed = sent.stage !== undefined;
   if (wasSentClosed) return holder.stage === "restored" && holder.mark === sent.mark;
   if (wasHeldBack(prepared)) return false;

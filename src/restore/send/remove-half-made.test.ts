@@ -11,7 +11,9 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { isStub, removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";
 
 const at = (ms: number): string => new Date(ms).toISOString();
-const [backupCreatedMs, startedMs, failedMs] = [1_000, 500_000, 510_000];
+const backupCreatedMs = 1_000;
+const startedMs = 500_000;
+const failedMs = 510_000;
 const config: StreamConfig = { name: "S", subjects: ["s"] };
 
 /** The backup has 6 messages, and ends at sequence 10. */

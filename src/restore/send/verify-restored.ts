@@ -52,7 +52,8 @@ export function verifyRestored(
   );
   const byConsumer = Map.groupBy(deviations, ({ consumer }) => consumer);
   const judged = judgeDeviations(byConsumer.get(undefined) ?? [], { "removed-messages": "note" });
-  const [mismatches, notes] = [[...judged.differences], [...judged.notes]];
+  const mismatches = [...judged.differences];
+  const notes = [...judged.notes];
   const outcomes = wanted.map((one) => consumerOutcome(one, byConsumer.get(one.name)?.[0]));
   for (const outcome of outcomes) {
     if (outcome.outcome === "missing") mismatches.push(outcome.text);

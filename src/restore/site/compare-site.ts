@@ -114,7 +114,8 @@ async function compareJwts(
   const withJwt = accounts.filter(({ target }) => run.jwts.has(target));
   const jwts = await resolvers.newest(withJwt.map(({ target }) => target));
   return withJwt.flatMap(({ target, name: about }) => {
-    const [lacking, there] = [resolvers.lacking(target), jwts.get(target)];
+    const lacking = resolvers.lacking(target);
+    const there = jwts.get(target);
     if (lacking.length > 0) return [{ about, text: `the account JWT is missing on ${shortNameList(lacking)}` }];
     const isOld = there === undefined || isOlderJwt(there, run.jwts.get(target) ?? "");
     return isOld ? [{ about, text: "the account JWT on the servers is outdated or missing" }] : [];

@@ -107,10 +107,12 @@ function lostKeys(run: SiteRun, { plan, streams }: Planned): string[] {
     .map((entry) => ({ key: keyOf(entry), at: entry.vanishedAt ?? entry.takenAt }));
   for (const { key, action } of plan.streams) {
     const stream = streams.get(key) as SiteStream;
-    const [{ entry }, restores] = [stream.states[0] as StreamState, run.restoresOf(stream)];
+    const { entry } = stream.states[0] as StreamState;
+    const restores = run.restoresOf(stream);
     const [open] = ifExists === "merge" ? [] : unreleasedLosses([{ ...entry, vanishedAt: null }], restores);
     if (open) losses.push({ key, at: open.backups[0] });
-    const [domain, since] = [domainOf(key), newestTime(restores.map(({ at }) => at))];
+    const domain = domainOf(key);
+    const since = newestTime(restores.map(({ at }) => at));
     if (action !== "back" || continues || lostDomains.has(domain)) continue;
     if (since <= (backedUpSince.get(domain) ?? since)) backedUpSince.set(domain, since);
   }

@@ -118,7 +118,8 @@ export function accountsLostWith(
     after: newestTime(some.map(({ after }) => after)),
     before: newestTime(some.map(({ before }) => before)),
   });
-  const [ofAccounts, ofSite] = [Map.groupBy(losses, ({ entry }) => idOf(entry)), spanOf(losses)];
+  const ofAccounts = Map.groupBy(losses, ({ entry }) => idOf(entry));
+  const ofSite = spanOf(losses);
   const lost = new Set(losses.map(({ entry }) => entry));
   const deleted = Map.groupBy(
     entries.filter((entry) => entry.vanishedAt !== null && !lost.has(entry)),

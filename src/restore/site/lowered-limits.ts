@@ -52,7 +52,8 @@ export function loweredLimits(before: readonly SiteServer[], now: readonly SiteS
     const old = namesakes.length > 0 ? namesakes : ofDomain;
     const texts = limits.flatMap(({ name, of, text, isSpace }) => {
       const values = old.flatMap((one) => of(one) ?? []);
-      const [was, is] = [Math.min(...values), of(server)];
+      const was = Math.min(...values);
+      const is = of(server);
       if (values.length === 0 || is === undefined || is >= was) return [];
       if (isSpace && !(isRound(is) && isRound(was)) && is > was / 2) return [];
       return `${name} is ${text(is)}, but was ${Number.isFinite(was) ? text(was) : "unlimited"} on the original site`;

@@ -36,7 +36,8 @@ export function planAccounts(one: AccountsCase): PlannedAccount[] {
   const listed = new Set(site.accounts.map(({ id }) => id));
   return ordered.map((account): PlannedAccount => {
     const { id } = account;
-    const [target, { name }] = [map.targetOf(id), map.placeOf(id)];
+    const target = map.targetOf(id);
+    const { name } = map.placeOf(id);
     const hasNamesake = target === id && (byName.get(account.name) ?? []).some((other) => !old.has(other.id));
     const mapping = hasNamesake ? `${Flag.mapAccount} '*=*'` : `${Flag.mapAccount} OLD=NEW`;
     const decided = decide(one, { ...account, name, target, isListed: listed.has(target), mapping });

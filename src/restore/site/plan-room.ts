@@ -120,7 +120,8 @@ const noServer = (domain: string | null): Refusal => ({
 
 /** Source: nats-server server/jetstream_cluster.go (`selectPeerGroup`). */
 function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
-  const [kind, replicas] = [kindOf(demand), replicasOf(demand)];
+  const kind = kindOf(demand);
+  const replicas = replicasOf(demand);
   const { cluster, tags = [] } = (hosts.some(({ isClustered }) => isClustered) && demand.config.placement) || {};
   const choose = (among: readonly Host[]): readonly Host[] | undefined =>
     [...Map.groupBy(among, (host) => (host.isClustered ? host.cluster : host.id)).values()]

@@ -77,7 +77,8 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   ).flat();
   const { room, planned: placed } = withRoom(run, withOtherOrigins(all, streams));
   const hasNoPlace = (one: PlannedStream): boolean => run.isDeleted(one) && one.refusals.some(isLackOfPlace);
-  const [planned, crowdedOut] = [placed.filter((one) => !hasNoPlace(one)), placed.filter(hasNoPlace)];
+  const planned = placed.filter((one) => !hasNoPlace(one));
+  const crowdedOut = placed.filter(hasNoPlace);
   // The others do not wait for a leaf node that may be gone.
   const isUnseen = ({ account }: PlannedStream): number => Number(run.hostsOf(account).length === 0);
   const work = planned

@@ -25,7 +25,8 @@ export function planSiteSteps(streams: readonly Ordered[], keepsRelatives: boole
   const accountOf = (group: Group): string => group.streams[0]?.account ?? "";
   for (const { key, account, origins } of keepsRelatives ? streams : []) {
     for (const origin of origins) {
-      const [own, other] = [groups.get(key) as Group, groups.get(origin)];
+      const own = groups.get(key) as Group;
+      const other = groups.get(origin);
       if (!other || other === own || accountOf(other) !== account) continue;
       other.streams.push(...own.streams);
       other.priority = Math.max(other.priority, own.priority);

@@ -86,7 +86,8 @@ const hasStoredJwt = (run: SiteRun, { survey }: PlannedSite, { id, target, actio
 
 function errorOf(refusals: readonly Refusal[]): RelightError {
   const code = refusals.some((one) => one.code === "exists") ? "STREAM_EXISTS" : "RESTORE_REFUSED";
-  const [text, hint] = [refusals.map((one) => one.text).join("; "), refusals.map(({ hint }) => hint).join(" ")];
+  const text = refusals.map((one) => one.text).join("; ");
+  const hint = refusals.map(({ hint }) => hint).join(" ");
   return new RelightError(code, text, { context: { refusals: refusals.map(withCure) }, hint });
 }
 

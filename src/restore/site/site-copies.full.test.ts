@@ -135,7 +135,8 @@ for (const [version, size] of sites) {
       await site.push("SHOP", "AUDIT");
       await create(3);
       assert.match((await story.restore(3, "--dry-run")).stdout, /does not match the backup\n.*--if-exists merge/);
-      let [acknowledged, isMerging] = [0, true];
+      let acknowledged = 0;
+      let isMerging = true;
       const publishing = (async () => {
         for (; isMerging; await sleep(20))
           await publishTo(site, "SHOP/ORDERS", 1).then(

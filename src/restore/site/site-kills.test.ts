@@ -69,7 +69,8 @@ for (const [version, size, ifExists] of testedCases<readonly [string, 1 | 3, str
       messageTimes: isMadeAnew(id),
       streamState: isMadeAnew(id) ? ["first_ts", "last_ts"] : [],
     });
-    const [repository, kept] = [join(site.directory, "repository"), join(site.directory, "kept")];
+    const repository = join(site.directory, "repository");
+    const kept = join(site.directory, "kept");
     await cp(repository, kept, { recursive: true });
     for (const kill of kills) {
       await site.wipe();

@@ -4,7 +4,8 @@ import { commandText } from "../../hints/shell-command.ts";
 import { emptyReport, failedReport } from "../plan/loss-report.ts";
 import { siteLossReport } from "./site-loss-report.ts";
 
-const [asOf, begun] = ["2026-12-18T03:05:00.000Z", "2026-12-18T04:00:00.000Z"];
+const asOf = "2026-12-18T03:05:00.000Z";
+const begun = "2026-12-18T04:00:00.000Z";
 
 it("the report of a site has every stream, also those whose backups were not sent", () => {
   const statuses = { SENT: "restored", BACK: "back", PURGED: "back", OTHER: "skipped", BAD: "failed" } as const;

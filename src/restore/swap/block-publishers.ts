@@ -27,7 +27,8 @@ export async function blockPublishers(context: Context, session: Session, { conf
   const everyMs = accepted !== undefined ? 10 : api.topology === "standalone" ? 50 : 250;
   let before: number | undefined;
   const isAtRest = (info: StreamInfo | undefined): boolean => {
-    const [earlier, last] = [before, info?.state.last_seq ?? 0];
+    const earlier = before;
+    const last = info?.state.last_seq ?? 0;
     before = last;
     return Boolean(config.mirror) || (accepted === undefined ? last === earlier : last >= accepted);
   };

@@ -7,7 +7,9 @@ import { holdsNothing } from "./contested-name.ts";
 const replica = (last_seq: number, subject = "orders", num_replicas = 3): StreamInfo =>
   ({ config: { name: "ORDERS", subjects: [subject], num_replicas }, state: { last_seq } }) as unknown as StreamInfo;
 const refusal = (err_code: number) => apiError("STREAM.INFO.ORDERS", { code: 404, err_code });
-const [missing, offline, noMessage] = [refusal(10059), refusal(10118), refusal(10037)];
+const missing = refusal(10059);
+const offline = refusal(10118);
+const noMessage = refusal(10037);
 
 describe("a stream without a leader", () => {
   it("MG-15: holds nothing if the replicas lack it or have only what a restore sent, or its only one is empty", () => {

@@ -13,7 +13,8 @@ for (const storage of ["file", "memory"]) {
   it(`undoes and replaces a stream in ${storage} storage on 2.9, whose consumer has a filter`, async () => {
     await using stage = await Stage.create({ version: "2.9", size: 1 });
     await stage.found();
-    const [host, nc] = [new StageHost(stage, "first"), await stage.connect()];
+    const host = new StageHost(stage, "first");
+    const nc = await stage.connect();
     const orders = new StageStream(stage, "ORDERS", { storage });
     const { messages: old } = await orders.fill();
     await createConsumer(nc, "ORDERS", { durable_name: "filtered", filter_subject: "ORDERS.a" });

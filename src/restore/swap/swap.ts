@@ -110,7 +110,8 @@ export class Swap {
   #stopped(): unknown {
     const { facts, order } = this.#steps;
     const { name } = order.entry.config;
-    const [gaveUp, last] = [allOf(facts, "gave-up")[0], facts.at(-1)];
+    const gaveUp = allOf(facts, "gave-up")[0];
+    const last = facts.at(-1);
     const options = { context: this.#places, hint: this.#journal.wayBack(name) ?? againHint };
     const isCreation = order.work === "create";
     const error = last?.kind === "setback" ? last.error : isCreation ? nameTaken(name) : outdatedSwapError(name);

@@ -42,7 +42,8 @@ export async function requireTargetAccount(repository: Repository, check: Accoun
     isOtherSite: repository.target.site?.number !== repository.site?.number,
   };
   if (mayCrossAccounts(check, facts)) return;
-  const [from, to] = [accountText(source), accountText(connected)];
+  const from = accountText(source);
+  const to = accountText(connected);
   throw new RelightError("ACCOUNT_MISMATCH", `the backup is from ${from}, but you are connected to ${to}`, {
     context: { source, connected },
     hint: `Nothing was changed. Pass ${Flag.context} for ${from}. To restore into ${to} instead, explicitly pass its ${Flag.context} or ${Flag.creds}.`,
@@ -51,7 +52,8 @@ export async function requireTargetAccount(repository: Repository, check: Accoun
 
 /** A backup from a server that does not report accounts can be told apart only by its domain. */
 function isSameAccount(source: string, connected: string): boolean {
-  const [backedUp, live] = [splitIdentity(source), splitIdentity(connected)];
+  const backedUp = splitIdentity(source);
+  const live = splitIdentity(connected);
   return backedUp.domain === live.domain && (backedUp.account === "" || backedUp.account === live.account);
 }
 

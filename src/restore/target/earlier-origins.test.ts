@@ -4,7 +4,9 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { findEarlierOrigins } from "./earlier-origins.ts";
 
-const [backedUpAt, restoredAt, later] = ["2027-01-01T10:00:00Z", "2027-01-01T11:00:00Z", "2027-01-01T12:00:00Z"];
+const backedUpAt = "2027-01-01T10:00:00Z";
+const restoredAt = "2027-01-01T11:00:00Z";
+const later = "2027-01-01T12:00:00Z";
 
 async function lastSequence(record: Partial<RestoreRecord>, liveCreated = restoredAt): Promise<number | undefined> {
   const live = { created: liveCreated, state: { last_seq: 25 } } as StreamInfo;

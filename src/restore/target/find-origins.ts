@@ -79,7 +79,8 @@ export class OriginFinder {
 /** The subject that the exporter gets for one that is asked. Undefined if the import is not for it. */
 function exported({ subject = "", local_subject: local, to }: AccountImport, asked: string): string | undefined {
   const [pattern, remote] = local ? [local, subject] : [subject, to || subject];
-  const [tokens, given] = [pattern.split("."), asked.split(".")];
+  const tokens = pattern.split(".");
+  const given = asked.split(".");
   const wildcards: string[] = [];
   let rest = "";
   for (const [at, token] of tokens.entries()) {

@@ -95,7 +95,8 @@ class BackupSearch {
   /** Returns the time of the oldest backup that was read, if a limit has ended the search. */
   async run(last: StreamEntry): Promise<string | undefined> {
     const names = (await snapshotsWithStream(this.#repository, last)).toReversed();
-    let [snapshotCount, backupCount] = [0, 0];
+    let snapshotCount = 0;
+    let backupCount = 0;
     let newer: StreamEntry | undefined;
     let unchangedSinceMs = Number.POSITIVE_INFINITY;
     for (const [index, name] of names.entries()) {

@@ -48,7 +48,8 @@ export interface VersionListOptions {
 
 const maxListed = 5;
 /** These bound memory for patterns that match millions of keys, and for counters that change constantly. */
-const [maxLiveKeys, maxVersions] = [2_000, 200];
+const maxLiveKeys = 2_000;
+const maxVersions = 200;
 
 const toMs = (time: bigint): number => Number(time / 1_000_000n);
 const ceilToMs = (time: bigint): number => toMs(time + 999_999n);

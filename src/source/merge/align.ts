@@ -56,7 +56,8 @@ export async function align(older: History, newer: History, options: AlignOption
   const { younger = listed } = shared;
   const isBeyond = shared.newer.place(younger) > shared.older.place(older.sequences.last);
   const fork = isSameStream && isBeyond ? younger : listed;
-  const [forkPlace, olderEnd] = [shared.newer.place(fork), shared.older.place(older.lastSequence)];
+  const forkPlace = shared.newer.place(fork);
+  const olderEnd = shared.older.place(older.lastSequence);
   const goesOn =
     forkPlace > shared.older.place(older.sequences.last) && shared.newer.place(newer.lastSequence) >= olderEnd;
   const relation = !isSameStream ? "created-anew" : goesOn ? "continued" : "went-back";
@@ -77,16 +78,15 @@ export async function align(older: History, newer: History, options: AlignOption
  * ones, and no room is left between them and the newer ones.
  */
 async function requireOwnSequences(older: History, newer: History, shared: Shared): Promise<void> {
-  const [own, first] = [await firstFrom(older, 1), await firstFrom(newer, 1)];
+  const own = await firstFrom(older, 1);
+  const first = await firstFrom(newer, 1);
   if (!own || !first || first.time >= own.time) return;
   const { first: place } = shared.older.placeAll(older.sequences).intersection(shared.newer.placeAll(newer.sequences));
   if (place === 0) return;
   const at = (shifts: Shifts, { sequences }: History): number =>
     shifts.placedIn(SequenceRanges.from([[place, place]]), sequences).first;
-  const [saved, live] = [
-    await firstFrom(older, at(shared.older, older)),
-    await firstFrom(newer, at(shared.newer, newer)),
-  ];
+  const saved = await firstFrom(older, at(shared.older, older));
+  const live = await firstFrom(newer, at(shared.newer, newer));
   if (saved && live && live.time < own.time && live.time !== saved.time) throw outOfOrder(newer.source.stream);
 }
 

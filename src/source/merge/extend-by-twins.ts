@@ -84,7 +84,8 @@ async function partingTime(newer: History, fork: number, since: bigint): Promise
 async function divergingTime(twin: History, newer: History): Promise<bigint | undefined> {
   const { first, count } = twin.sequences.intersection(newer.sequences);
   if (count === 0) return undefined;
-  const [own, other] = [await firstFrom(twin, first), await firstFrom(newer, first)];
+  const own = await firstFrom(twin, first);
+  const other = await firstFrom(newer, first);
   return own && other && own.time < other.time ? other.time : undefined;
 }
 

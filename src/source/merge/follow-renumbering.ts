@@ -14,7 +14,8 @@ import { Shifts } from "./shifts.ts";
 export async function renumberedMirror(history: History, renumbering: Renumbering): Promise<History> {
   const first = history.sequences.last <= renumbering.last ? await firstSince(history, renumbering.since) : undefined;
   if (!first) return history;
-  const [fork, older] = [first.sequence, new Shifts()];
+  const fork = first.sequence;
+  const older = new Shifts();
   const newer = older.with(fork, renumbering.by);
   const alignment = { relation: "went-back", fork, older, newer, overlapsInTime: false } as const;
   const nothing = { returning: new SequenceRanges(), removed: [], leftOut: [], comingBack: new Set<string>() };

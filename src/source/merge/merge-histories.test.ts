@@ -182,7 +182,9 @@ describe("merged histories", () => {
     const property = fc.asyncProperty(cases, async ({ old, isAnew, newer, keepOrder, config, ...work }) => {
       const run = (count: number, after: number, id: number): Modelled[] =>
         Array.from({ length: count }, (_, at) => ({ sequence: after + at + 1, id: id + at + 1 }));
-      const [floor, done, base] = [Math.min(old, work.doneAtBackup), Math.min(newer, work.doneSince), isAnew ? 0 : old];
+      const floor = Math.min(old, work.doneAtBackup);
+      const done = Math.min(newer, work.doneSince);
+      const base = isAnew ? 0 : old;
       const inFlight = work.isBusy && done < newer ? base + done + 1 : undefined;
       const backup = historyOf({ created: 1, messages: run(old, 0, 0), last: old, floor, config });
       const moment = { created: isAnew ? 2 : 1, messages: run(newer, base, old), last: base + newer, config };

@@ -214,7 +214,8 @@ export async function selected(
   select: MessageSelection,
   signal: AbortSignal | undefined,
 ): Promise<SequenceRanges> {
-  const [filter, found] = [new MessageFilter(select), new SequenceRanges()];
+  const filter = new MessageFilter(select);
+  const found = new SequenceRanges();
   const take = (batch: EntryBatch): void => {
     for (const sequence of batch.rows.sequence.subarray(0, filter.keep(batch))) found.append(sequence);
   };

@@ -59,7 +59,8 @@ await FileLock.take(${JSON.stringify(path)}, { waitMs: 0, what: "it" }); console
     },
     () =>
       inTemporaryDirectory(async (directory) => {
-        const [path, { host, start }] = [join(directory, "a.lock"), await ownProcess()];
+        const path = join(directory, "a.lock");
+        const { host, start } = await ownProcess();
         writeFileSync(path, `${host} ${process.ppid}\n`);
         await assert.rejects(FileLock.take(path, { waitMs: 0, what: "it" }), { code: "LOCKED" });
         writeFileSync(path, `${host} ${process.ppid} ${start}\n`);

@@ -24,7 +24,8 @@ describe("a new file on a volume without hard links", () => {
   it("RP-78: is not held up by a writer that stopped at the last step, and is not replaced when that one wakes up", () =>
     inTemporaryDirectory(async (directory) => {
       using _ = withoutLinks();
-      const [gate, target] = [join(directory, ".target.gate.partial"), join(directory, "target")];
+      const gate = join(directory, ".target.gate.partial");
+      const target = join(directory, "target");
       mkdirSync(gate);
       writeFileSync(join(gate, "asleep"), "asleep");
       writeFileSync(join(directory, "awake"), "awake");

@@ -28,7 +28,8 @@ export async function* readInTurns(path: string, { pieceBytes, pieces }: ReadInT
  * requested. Throws FILE_SYSTEM.
  */
 export async function* readFileAhead(path: string, pieceBytes: number): AsyncGenerator<Uint8Array> {
-  let [piece, spare] = [new Uint8Array(pieceBytes), new Uint8Array(pieceBytes)];
+  let piece = new Uint8Array(pieceBytes);
+  let spare = new Uint8Array(pieceBytes);
   const file = await opened(path);
   let reading = filled(file, path, piece, 0);
   try {

@@ -59,7 +59,8 @@ describe("a pipe between threads", () => {
 
   it("can pass on no bytes, and shows when there is a reader", () => {
     const pipe = createPipe();
-    const [writer, reader] = [new PipeWriter(pipe), new PipeReader(pipe)];
+    const writer = new PipeWriter(pipe);
+    const reader = new PipeReader(pipe);
     assert.ok(!writer.hasReader);
     reader.begin();
     assert.ok(writer.hasReader);
@@ -71,7 +72,8 @@ describe("a pipe between threads", () => {
 
   it("still delivers everything to a late reader", () => {
     const pipe = createPipe();
-    const [writer, reader] = [new PipeWriter(pipe), new PipeReader(pipe)];
+    const writer = new PipeWriter(pipe);
+    const reader = new PipeReader(pipe);
     writer.write(random.subarray(0, 10));
     writer.end();
     writer.break();

@@ -11,10 +11,8 @@ import type { JobDocument, OverviewDocument, RestorePlanDocument, ValuesDocument
 it("the page takes a key or a bucket back to a moment, downloads an object, and appends", async () => {
   await using story = await RepositoryStory.start("2.15");
   const { nc, session } = story.server;
-  const [bucket, store] = [
-    await RawBucket.create(nc, "conf", { max_msgs_per_subject: 1 }),
-    await RawObjectStore.create(nc, "docs"),
-  ];
+  const bucket = await RawBucket.create(nc, "conf", { max_msgs_per_subject: 1 });
+  const store = await RawObjectStore.create(nc, "docs");
   const orders = await new UndoScene("ORDERS", session, story.repository).create();
   const texts = await orders.publish(20);
   const moments: string[] = [];

@@ -152,7 +152,8 @@ function excuses({ round, sent, workers }: Evidence, { info, messages }: LeaderC
 }
 
 function changedSettings(before: object, after: object): string[] {
-  const [was, is] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
+  const was = new Map(Object.entries(before));
+  const is = new Map(Object.entries(after));
   return [...new Set([...was.keys(), ...is.keys()])]
     .filter((key) => !isDeepStrictEqual(was.get(key), is.get(key)))
     .map((key) => `${key} from ${JSON.stringify(was.get(key))} to ${JSON.stringify(is.get(key))}`);

@@ -3,7 +3,9 @@ import type { RawBucket } from "../bucket-clients.ts";
 
 const keys = Array.from({ length: 12 }, (_, at) => `db.${at}`);
 const values = Object.fromEntries(keys.map((key) => [key, `good ${key}`]));
-const [overwritten, deleted, added] = [keys.slice(0, 6), keys.slice(6, 9), ["db.new1", "db.new2"]];
+const overwritten = keys.slice(0, 6);
+const deleted = keys.slice(6, 9);
+const added = ["db.new1", "db.new2"];
 
 export const fillKeys = (bucket: RawBucket): Promise<void> => bucket.putAll(values);
 

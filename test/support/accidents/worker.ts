@@ -55,7 +55,8 @@ export class Worker {
     const { isPush, name } = this.plan;
     for (; !this.#isStopped; await sleep(20)) {
       if (!this.#isHungry) continue;
-      let [open, pulledAt] = [0, 0];
+      let open = 0;
+      let pulledAt = 0;
       const take = (_error: unknown, message: Msg): void => {
         // A message without a reply subject is a status, such as "consumer deleted".
         open = message.reply ? open - 1 : 0;

@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type NatsConnection } from "@nats-io/nats-core";
 
-const [batch, expiresMs, pauseMs] = [20, 1_000, 100];
+const batch = 20;
+const expiresMs = 1_000;
+const pauseMs = 100;
 
 /**
  * A worker like nats.go's `PullSubscribe` with `Fetch`: one subscription takes the answers to all its pulls, and it pulls
@@ -22,7 +24,9 @@ export class Fetcher implements AsyncDisposable {
 
   async #run(nc: NatsConnection, next: string): Promise<void> {
     const inbox = createInbox();
-    let [credit, open, status] = [0, 0, ""];
+    let credit = 0;
+    let open = 0;
+    let status = "";
     const subscription = nc.subscribe(`${inbox}.*`, {
       callback: (_error, message) => {
         if (!message.reply) {

@@ -122,7 +122,8 @@ export class AzureContainer implements AsyncDisposable {
   }
 
   #list(query: URLSearchParams): Answered {
-    const [prefix, from] = [query.get("prefix") ?? "", query.get("marker") ?? query.get("startFrom") ?? ""];
+    const prefix = query.get("prefix") ?? "";
+    const from = query.get("marker") ?? query.get("startFrom") ?? "";
     const withVersions = query.get("include")?.includes("versions");
     const names = [...this.versions.keys()].filter((name) => name.startsWith(prefix)).sort();
     const all = names

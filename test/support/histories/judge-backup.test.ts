@@ -16,7 +16,9 @@ const verdict = (evidence: Evidence, restored: Seen): string => judgeBackup(evid
 
 describe("the judge of backups", () => {
   it("passes only an exact copy of a stream that held still", () => {
-    const [one, two, three] = [message(1, "a"), message(2, "a"), message(3, "a")];
+    const one = message(1, "a");
+    const two = message(2, "a");
+    const three = message(3, "a");
     const had = stream(4, one, three);
     const evidence: Evidence = { kind: "plain", before: had, after: had, ...quiet };
     assert.equal(verdict(evidence, had), "");
@@ -54,7 +56,8 @@ describe("the judge of backups", () => {
         JSON.stringify({ name: "x", nuid, digest: digestOf([Buffer.from(nuid)]) }),
       ),
     ];
-    const [first, second] = [version("first", 1), version("second", 3)];
+    const first = version("first", 1);
+    const second = version("second", 3);
     const evidence: Evidence = {
       kind: "objects",
       before: stream(2, ...first),

@@ -57,7 +57,8 @@ const content = ({ subject, data = "" }: Pick<LeaderMessage, "subject" | "data">
 
 /** Messages that the stream had all through the backup. */
 function missingMessages({ kind, before, after, acknowledged }: Evidence, restored: Seen): readonly number[] {
-  const [wasThere, isRestored] = [within(before), within(restored)];
+  const wasThere = within(before);
+  const isRestored = within(restored);
   // Keys and objects do not depend on each other. A log must have no hole up to its end.
   const upTo = kind === "bucket" || kind === "objects" ? acknowledged : Math.max(acknowledged, restored.lastSeq);
   return after.messages
@@ -67,7 +68,8 @@ function missingMessages({ kind, before, after, acknowledged }: Evidence, restor
 
 /** Messages that were deleted before the backup, or that differ from what the stream had under their sequence. */
 function foreignMessages({ before, after, written }: Evidence, restored: Seen): readonly number[] {
-  const [wasThere, isThere] = [within(before), within(after)];
+  const wasThere = within(before);
+  const isThere = within(after);
   const left = new Set(after.messages.map(({ seq }) => seq));
   const sent = new Map(written.map((one) => [content(one), one]));
   const wasOverwritten = (one: LeaderMessage): boolean => {

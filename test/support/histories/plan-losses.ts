@@ -42,7 +42,8 @@ const noLimit: LossStep = { do: "limit" };
 export function planLosses(dice: Dice, servers: number): Losses {
   const kind = dice.pick(["plain", "bucket"] as const);
   const plot = new LossPlot(dice, kind, servers === 1);
-  const [first, second] = [plot.episode(), plot.episode()];
+  const first = plot.episode();
+  const second = plot.episode();
   const episodes = [first, second.at(-1) === retention ? second : [...second, retention]];
   return { kind, revisions: dice.pick([1, 1, 3]), episodes };
 }

@@ -43,7 +43,8 @@ export class ControlPlane implements AsyncDisposable {
 
   async #start(): Promise<void> {
     const [client, peer, port] = await freePorts(3);
-    const [clients, peers] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
+    const clients = `http://127.0.0.1:${client}`;
+    const peers = `http://127.0.0.1:${peer}`;
     this.#url = `https://127.0.0.1:${port}`;
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
     writeFileSync(this.#path("accounts.key"), privateKey.export({ type: "pkcs1", format: "pem" }));
@@ -136,7 +137,8 @@ export class ControlPlane implements AsyncDisposable {
         .on("error", reject)
         .end(sent);
     });
-    const [answer, status] = [await text(response), response.statusCode ?? 0];
+    const answer = await text(response);
+    const status = response.statusCode ?? 0;
     if (status >= 300) throw new ApiError(status, `${method} ${path}: ${answer}`);
     return answer;
   }

@@ -82,7 +82,8 @@ export class RunningPod {
   /** Probes the container while it runs. Readiness is probed more often than the pod asks, to save time. */
   async #watch(run: OwnProcess, startedAt: string): Promise<void> {
     const [{ readinessProbe, livenessProbe }] = this.pod.spec.containers;
-    let [reported, aliveAt] = [undefined as boolean | undefined, performance.now()];
+    let reported = undefined as boolean | undefined;
+    let aliveAt = performance.now();
     while (run.isRunning) {
       this.isReady = await this.#passes(readinessProbe);
       if (this.isReady !== reported) await this.#report("Running", { running: { startedAt } });

@@ -72,7 +72,8 @@ export async function takeAway(
 
 /** Restores an account to a machine and compares every stream with the original, before and after a kill -9. */
 export async function comesBack(machine: Machine, account: BackedUpAccount): Promise<RestoredAccount> {
-  const [from, to] = [account.version, machine.server.version];
+  const from = account.version;
+  const to = machine.server.version;
   const { encrypted } = machine;
   const results = await machine.restore(account);
   const outcomes = account.streams.map((stream) =>

@@ -155,7 +155,8 @@ export const accidents: readonly Accident[] = [
     isSlow: true,
     servers: 1,
     async play(world, alarm) {
-      const [disk, old] = [world.server.storeDirectory, join(world.directory, "old-disk")];
+      const disk = world.server.storeDirectory;
+      const old = join(world.directory, "old-disk");
       await world.restart(world.server, () => cp(disk, old, { recursive: true }));
       await world.startApplications();
       await world.passDay();

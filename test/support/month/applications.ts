@@ -11,7 +11,8 @@ export interface Application {
 export const dayMs = 3_000;
 /** What lives for less than a day gets the shortest age that servers take without complaint. */
 const days = (count: number): object => ({ max_age: Math.max(count * dayMs, 2_000) * 1e6, duplicate_window: 1e9 });
-const [brief, memory] = [days(0), { storage: "memory" }];
+const brief = days(0);
+const memory = { storage: "memory" };
 
 const stream = (name: string, settings: object = {}, consumers: readonly string[] = []): StreamShape => ({
   config: { name, subjects: [`${name}.>`], ...settings },

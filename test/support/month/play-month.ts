@@ -34,7 +34,8 @@ export async function playMonth(setting: Setting, { isShort, only, onStep }: Mon
   const found = { falseAlarms: [] as string[], missed: [] as string[], deadEnds: [] as string[] };
   const isWanted = ({ name, isSlow }: Pick<Accident, "name" | "isSlow">): boolean =>
     !(isShort && isSlow) && name.includes(only ?? "");
-  let [seen, played] = [0, 0];
+  let seen = 0;
+  let played = 0;
   const noteAlarms = (when: string): void => {
     found.falseAlarms.push(...world.alarms.slice(seen).map(({ text }) => `${when}: ${text}`));
     seen = world.alarms.length;

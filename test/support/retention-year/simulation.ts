@@ -171,10 +171,8 @@ class CheckedRun implements Operator {
       this.#options.onUsage?.(day, await measureSpace(site.repository, distinctMessages([...this.#backups.values()])));
     if (day % daysBetweenCheckpoints !== 0) return;
     for (const backup of this.#oldestOfEachStream()) await checks.assertReadable(site.repository, backup);
-    const [stored, needed] = [
-      await sizeOf(site.repository),
-      sum(distinctMessages([...this.#backups.values()]).values()),
-    ];
+    const stored = await sizeOf(site.repository);
+    const needed = sum(distinctMessages([...this.#backups.values()]).values());
     this.#options.log?.(`day ${day}: ${required.size} backups, ratio ${(stored / needed).toFixed(2)}`);
   }
 

@@ -51,7 +51,8 @@ export async function publishTo(site: TestSite, path: StreamPath, count: number)
 
 /** How the stream `copy` names `origin` as its mirror or source. Across accounts, both must be in the hub. */
 export function linkTo(site: TestSite, origin: StreamPath, copy: StreamPath): object {
-  const [from, to] = [split(origin), split(copy)];
+  const from = split(origin);
+  const to = split(copy);
   if (from.account !== to.account) return { name: from.name, external: site.external(from.account, to.account) };
   return { name: from.name, ...(from.part === to.part ? {} : { external: { api: `$JS.${from.part}.API` } }) };
 }

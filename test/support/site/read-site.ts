@@ -52,12 +52,14 @@ export function compareSites(
 ): string[] {
   const lines: string[] = [];
   for (const id of new Set([...before.jwts.keys(), ...after.jwts.keys()])) {
-    const [was, is] = [before.jwts.get(id), after.jwts.get(id)];
+    const was = before.jwts.get(id);
+    const is = after.jwts.get(id);
     if (was !== is)
       lines.push(`the JWT ${id} ${is === undefined ? "is missing" : was === undefined ? "is new" : "differs"}`);
   }
   for (const id of new Set([...before.streams.keys(), ...after.streams.keys()])) {
-    const [was, is] = [before.streams.get(id), after.streams.get(id)];
+    const was = before.streams.get(id);
+    const is = after.streams.get(id);
     if (was && is)
       lines.push(...compareStreams(was, is, tolerate(id)).map((one) => `${id}: ${describeDifference(one)}`));
     else lines.push(`the stream ${id} ${is ? "is new" : "is missing"}`);
@@ -105,7 +107,8 @@ export async function readOneStream(nc: NatsConnection, name: string): Promise<S
     const count = Math.min(concurrency, last - from + 1);
     for (const one of await Promise.all(Array.from({ length: count }, (_, index) => get(from + index)))) {
       if (one === undefined) continue;
-      const [headers, payload] = [Buffer.from(one.hdrs ?? "", "base64"), Buffer.from(one.data ?? "", "base64")];
+      const headers = Buffer.from(one.hdrs ?? "", "base64");
+      const payload = Buffer.from(one.data ?? "", "base64");
       messages.push(one.seq, nanosecondsOf(one.time), one.subject, headers, payload);
     }
   }

@@ -63,7 +63,8 @@ async function startOnce(
 ): Promise<SiteServers> {
   const { version, size = 1, leaf = false, resolver = "full" } = choices;
   const ports = await freePorts(2 * size);
-  const [routes, leafPorts] = [ports.slice(0, size), ports.slice(size)];
+  const routes = ports.slice(0, size);
+  const leafPorts = ports.slice(size);
   const start = (name: string, own: LocalServerOptions, more: string): Promise<LocalServer> => {
     const place = `dir: ${JSON.stringify(resolverDirectory(directory, name))}, timeout: "1.9s"`;
     const isCache = resolver === "cache" && name !== "n1";

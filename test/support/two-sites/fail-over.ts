@@ -13,7 +13,8 @@ export async function failOver(
   shared: SharedRepository,
   names = ["east", "west"],
 ): Promise<Record<"east" | "west", Place>> {
-  const [east, west] = [await shared.place(names[0]), await shared.place(names[1])];
+  const east = await shared.place(names[0]);
+  const west = await shared.place(names[1]);
   await write(east.url, real);
   await shared.backUp(east, named);
   await east.restart();

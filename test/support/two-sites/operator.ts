@@ -74,7 +74,8 @@ export class Operator {
 
   /** Backs up as the host's cron job does. Returns the exit code. */
   async backUp(host: Host): Promise<number | null> {
-    const [before, content] = [new Set(this.stored.contents.keys()), await liveContent(host)];
+    const before = new Set(this.stored.contents.keys());
+    const content = await liveContent(host);
     const result = await this.run(host, `backup --allow-empty${host.flag ? ` --site ${host.flag}` : ""}`);
     const id = /^Snapshot (\S+):/m.exec(result.stdout)?.[1];
     if (id && !before.has(id)) this.stored.contents.set(id, content);

@@ -4,7 +4,8 @@ import { later, named, real } from "./fail-over.ts";
 
 /** A rehearsal has been backed up as production, which has gone on running and has then claimed its name. */
 export async function rehearse(shared: SharedRepository): Promise<Record<"prod" | "rehearsal", Place>> {
-  const [prod, rehearsal] = [await shared.place("n1"), await shared.place("n1")];
+  const prod = await shared.place("n1");
+  const rehearsal = await shared.place("n1");
   await write(prod.url, real);
   await shared.backUp(prod, named);
   await shared.ends(0, rehearsal, "restore latest");

@@ -19,7 +19,9 @@ type Move = (site: Site, other: Site) => Promise<unknown>;
 export async function tellStory(seed: number, steps: number, log: string[]): Promise<Operator["counts"]> {
   const random = seededRandom(seed);
   const pick = <One>(some: readonly One[]): One => some[Math.floor(random() * some.length)] as One;
-  const [names = [], version, areNamed] = [serverNames[seed % 3], storyVersions[(seed >> 1) % 2], seed % 2 === 0];
+  const names = serverNames[seed % 3] ?? [];
+  const version = storyVersions[(seed >> 1) % 2];
+  const areNamed = seed % 2 === 0;
   log.push(
     `nats-server ${version}, servers ${names.join(" and ") || "without names"}, ${areNamed ? "with" : "without"} --site`,
   );

@@ -59,7 +59,8 @@ function isReleasedAsDamaged(context: StepContext): boolean {
 /** The living origins in the stream's account. An interest stream drops what it has kept for a deleted copy. */
 function livingOrigins(context: StepContext): string[] {
   const { step, view } = context;
-  const [account, key] = [step.target.account ?? "", stepStreamKey(context)];
+  const account = step.target.account ?? "";
+  const key = stepStreamKey(context);
   return originsOfLost(view, { account, key, health: view.streamsByKey.get(key) ?? null }).flatMap((originKey) => {
     const origin = view.streamsByKey.get(originKey);
     return origin?.leader && origin.account === account && !origin.remembered?.owed ? origin.name : [];

@@ -39,7 +39,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
   #hasNoted = false;
 
   private constructor(context: StepContext, repository: Repository | undefined, journal: SwapJournal | undefined) {
-    const [session, { tool }] = [accountOf(context), context];
+    const session = accountOf(context);
+    const { tool } = context;
     const place = { take: async () => stepBackupPath(context, "meanwhile"), release: async () => {} };
     const directories = inDirectories(session, { tool, place, unlistedConsumers: true });
     const snapshots = repository ? [this.#untilFailure(inRepository(session, { repository, tool }))] : [];

@@ -87,7 +87,8 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     choices: { config, ifExists: "merge", endsLoss: true },
     mergeSafety: safety,
   });
-  const [known, { renumbered, moved } = {}] = [view.memory.get(stepStreamKey(context)), result?.plan?.merge];
+  const known = view.memory.get(stepStreamKey(context));
+  const { renumbered, moved } = result?.plan?.merge ?? {};
   const skipped = known && skippedText(known, { by: renumbered?.by, moved: moved?.moves.map(({ name }) => name) });
   const evidence = [...evidenceOf(result, backup), ...(skipped ? [warningMark + skipped] : []), ...safety.evidence];
   const loss = lossOf(context, result, sources);

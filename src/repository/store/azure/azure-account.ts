@@ -79,7 +79,8 @@ function checked(
   const endpoint = url.origin + url.pathname.replace(/\/+$/, "");
   // An emulator has the account in the path.
   const name = given.name || /^([^.]+)\.blob\./.exec(url.hostname)?.[1] || url.pathname.split("/")[1] || undefined;
-  const [key, sas] = [given.key?.trim() || undefined, given.sas?.trim().replace(/^\?/, "") || undefined];
+  const key = given.key?.trim() || undefined;
+  const sas = given.sas?.trim().replace(/^\?/, "") || undefined;
   if (key && !name) throw invalid("contains an account key but no account name");
   return { endpoint, name, key, sas, source };
 }

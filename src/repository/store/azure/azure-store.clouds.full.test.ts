@@ -15,7 +15,8 @@ const dayMs = 24 * 3_600_000;
 const containerOf = (address: string): string => address.slice("azure://".length);
 
 function sasFor(address: string, letters = "rcwdl", lastsMs = dayMs): string {
-  const [permissions, expiresOn] = [ContainerSASPermissions.parse(letters), new Date(Date.now() + lastsMs)];
+  const permissions = ContainerSASPermissions.parse(letters);
+  const expiresOn = new Date(Date.now() + lastsMs);
   return String(
     generateBlobSASQueryParameters({ containerName: containerOf(address), permissions, expiresOn }, azureKey),
   );

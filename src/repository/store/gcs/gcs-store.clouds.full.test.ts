@@ -119,7 +119,8 @@ describe("a store in Google Cloud Storage", () => {
       return jsonAnswer({ access_token: `for-${subject}`, token_type: "Bearer", expires_in: 3600 });
     };
     await inTemporaryDirectory(async (directory) => {
-      const [file, token] = [join(directory, "google.json"), join(directory, "token")];
+      const file = join(directory, "google.json");
+      const token = join(directory, "token");
       const fails = async (options: object, message: RegExp): Promise<void> => {
         const listing = gcsStore(address, { gsEndpoint: proxy.origin, ...options }).list("");
         await assert.rejects(listing, (error: Error) => message.test(error.message) && !/SECRET/.test(inspect(error)));

@@ -106,7 +106,8 @@ async function signsOfLocks(
     return (await listNeeded(store, isNeeded, locks)).objects.some(({ lock }) => lock) ? "locks" : "none";
   // Older objects may be from before the locks.
   const newest = (await store.list("packs/")).toSorted((a, b) => +a.modified - +b.modified).at(-1)?.name ?? "config";
-  const [key, spare] = [bucket.at(newest).key, spareKey(bucket)];
+  const key = bucket.at(newest).key;
+  const spare = spareKey(bucket);
   return await bucket.connection.run(
     async ({ service, signal }) => service.locks.signs?.(key, spare, signal) ?? "none",
   );

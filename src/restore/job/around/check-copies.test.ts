@@ -9,10 +9,8 @@ it("MG-47: a mirror that is corrupt is named, although it has no lag", async () 
   const state = { messages: 161, first_seq: 1, last_seq: 161 };
   const origin = { config: { name: "K" }, state } as StreamInfo;
   const faultsWith = async (messages: number): Promise<readonly string[]> => {
-    const [config, link] = [
-      { name: "KM", mirror: { name: "K" } },
-      { name: "K", lag: 0, active: 0 },
-    ];
+    const config = { name: "KM", mirror: { name: "K" } };
+    const link = { name: "K", lag: 0, active: 0 };
     const mirror = { config, mirror: link, state: { ...state, messages } } as unknown as StreamInfo;
     const api = {
       serverVersion: parseServerVersion("2.14.6"),

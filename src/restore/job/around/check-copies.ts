@@ -146,7 +146,8 @@ async function unmetExpectation(
 ): Promise<string | undefined> {
   const expected = (name: string): string | undefined =>
     new RegExp(`\\r\\n${name}: *([^\\r]*)`).exec(next.headers)?.[1];
-  const [stream, revision] = ["Nats-Expected-Stream", "Nats-Expected-Last-Subject-Sequence"];
+  const stream = "Nats-Expected-Stream";
+  const revision = "Nats-Expected-Last-Subject-Sequence";
   if ((expected(stream) ?? mirror.config.name) !== mirror.config.name) return stream;
   // With a transform, the mirror has the key under another subject.
   if (expected(revision) === undefined || mirror.config.mirror?.subject_transforms) return undefined;

@@ -54,7 +54,8 @@ it("does not blame an append for what other publishers have sent", () => {
   const busy = checkRemoved(roomOf(queue, 1, 2, 20), roomOf(queue, 500, 501, 20), { messages: 20 });
   assert.deepEqual([busy.faults, busy.notes?.length], [undefined, 1]);
   const last = { name: "L", max_msgs_per_subject: 3 };
-  const [before, now] = [roomOf(last, 1, 3, 30), { ...roomOf(last, 5, 8, 40), fullSubjects: 1, full: ["beat"] }];
+  const before = roomOf(last, 1, 3, 30);
+  const now = { ...roomOf(last, 5, 8, 40), fullSubjects: 1, full: ["beat"] };
   assert.deepEqual(checkRemoved(before, now, { subjects: new Set(["order"]) }), {});
   assert.equal(checkRemoved(before, now, { subjects: new Set(["beat"]) }).faults?.length, 1);
 });

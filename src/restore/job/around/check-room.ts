@@ -23,7 +23,8 @@ const maxSubjects = 100_000;
 /** Never throws. */
 export async function readCapacity(api: JetStreamApi, info: StreamInfo): Promise<Room> {
   const { config, state } = info;
-  const [most, subjects] = [limitOf(config.max_msgs_per_subject), state.num_subjects ?? 0];
+  const most = limitOf(config.max_msgs_per_subject);
+  const subjects = state.num_subjects ?? 0;
   if (!Number.isFinite(most) || state.messages - subjects < most - 1) return { info, fullSubjects: 0 };
   if (most === 1) return { info, fullSubjects: subjects };
   if (subjects > maxSubjects) return { info, fullSubjects: undefined };
@@ -92,7 +93,8 @@ export function checkRemoved(
   now: Room,
   { areKeys, subjects, messages }: Written = {},
 ): Partial<Findings> {
-  const [{ state: was }, { config, state }] = [before.info, now.info];
+  const { state: was } = before.info;
+  const { config, state } = now.info;
   const arrived = state.last_seq - was.last_seq;
   // Workers may have made room again, or one large message has gone. So it counts what the stream would have without a limit.
   const passedWith = (added: number): string | undefined => {

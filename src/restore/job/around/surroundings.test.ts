@@ -31,7 +31,8 @@ describe("the surroundings of a stream", () => {
   });
 
   it("are unknown, and neither fine nor wrong, if the streams cannot be listed", async () => {
-    const [api, info] = [{ accountInfo: async () => unlimitedAccount } as JetStreamApi, streamWith("S", "s")];
+    const api = { accountInfo: async () => unlimitedAccount } as JetStreamApi;
+    const info = streamWith("S", "s");
     const after = { plan: { stream: "S" } as RestorePlan, info, patience: { leftMs: 0 } };
     const { faults, notes } = await checkDependents({}, api, await recordDependents(api, info, undefined), after);
     assert.deepEqual(faults, []);

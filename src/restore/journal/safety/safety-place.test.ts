@@ -27,7 +27,8 @@ describe("safety backups are", () => {
       await account(all, "A", "B");
       await symlink(all, join(root, "latest"));
       const place = new SafetyPlace({ from: `${all}/` });
-      const [a, b] = [await place.take("A", { path: join(all, "A") }), await place.take("B", { path: join(all, "B") })];
+      const a = await place.take("A", { path: join(all, "A") });
+      const b = await place.take("B", { path: join(all, "B") });
       assert.equal(join(a, ".."), join(b, ".."));
       assert.match(a, /\/all\.before-restore-\d{8}T\d{6}Z\/A$/);
       for (const from of [`${all}//`, join(root, "latest")]) {

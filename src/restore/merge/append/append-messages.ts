@@ -64,7 +64,8 @@ export async function appendMessages(
   const { name: stream } = seen.config;
   const faults = await createConsumers(session, planned, seen);
   await requireReaders(session, planned, seen.config, faults);
-  let [back, movedAt] = [0, clock.monotonic()];
+  let back = 0;
+  let movedAt = clock.monotonic();
   const onBack = (count: number): void => {
     if (count > back) [back, movedAt] = [count, clock.monotonic()];
     const totalBytes = planned.bytes;
@@ -122,7 +123,8 @@ async function appendWhatIsLeft(
   using window = new AppendWindow(context, session.api, stream);
   const receipts = await Receipts.open(session, config, account, sequences.count);
   const nothing: Appended = { created, at: [], originals: [] };
-  let [stored, after] = [nothing, info.state.last_seq];
+  let stored = nothing;
+  let after = info.state.last_seq;
   await receipts.write(context, { ...stored, after, isFirst: true });
   // No other run gets further than its last window now, and the server drops those messages if this run sends them too.
   earlier.forget();
@@ -132,14 +134,16 @@ async function appendWhatIsLeft(
   let back = sequences.count - left.count;
   // A step has to fit into one message.
   const size = Math.max(1, Math.min(most.messages, Math.floor(maxPayloadOf(session.api) / 100)));
-  const [began, now] = [clock.now(), serverNow(info)];
+  const began = clock.now();
+  const now = serverNow(info);
   const appending = (): Appending => {
     const passed = BigInt(Math.round(clock.now() - began)) * 1_000_000n;
     return { token: receipts.token, allowsTtl: config.allow_msg_ttl === true, now: now + passed };
   };
   const sizeOf = (one: Message): number =>
     storedSize(config, one, appendedHeaders(one, appending()).length + one.payload.length);
-  let [last, reserve] = [{ messages: info.state.messages, back }, 0];
+  let last = { messages: info.state.messages, back };
+  let reserve = 0;
   /** The limits are read just before each write, because publishers go on. */
   const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {
     if (!hasCapacityLimits(info.config)) return { now: messages, later: [] };

@@ -60,7 +60,8 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       ] as const;
       await publishOne(stage.nc, { subject: "A.old", payload: "first", headers });
       const old = ["first", ...(await stage.publish("A.old", "old", 30))];
-      const [[original], { created }] = [await stage.stored("A"), await stage.info("A")];
+      const [original] = await stage.stored("A");
+      const { created } = await stage.info("A");
       await stage.expect(0, "backup", "A");
       await purgeStream(stage.nc, "A");
       const publisher = new Publisher(stage.nc, { name: "new", subjectOf: () => "A.new", timeoutMs: 60_000 });

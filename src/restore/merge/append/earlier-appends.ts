@@ -147,7 +147,8 @@ const isBefore = (one: Original, other: Original): boolean =>
 
 /** The runs are in their order. */
 function isInRun(one: Original, runs: readonly { readonly first: Original; readonly last: Original }[]): boolean {
-  let [low, high] = [0, runs.length];
+  let low = 0;
+  let high = runs.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (isBefore(one, runs[middle]?.first ?? one)) high = middle;

@@ -38,7 +38,8 @@ export function admit<Item extends Pick<Message, "subject">>(
   const now: Item[] = [];
   for (const [at, item] of items.entries()) {
     const { subject } = item;
-    const [most, live] = [limitOf(config.max_msgs_per_subject), held.bySubject.get(subject) ?? 0];
+    const most = limitOf(config.max_msgs_per_subject);
+    const live = held.bySubject.get(subject) ?? 0;
     // Publishers spread over many subjects, so one of them needs only a part of the reserve.
     const ofSubject = most - live - Math.min(reserve, live, Math.floor(most / 10));
     if (ofSubject < 1 || room.messages < 1 || room.bytes < sizeOf(item)) continue;

@@ -106,7 +106,9 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   }));
   const check = messageChecker(config, target.maxPayload);
   const receivers = new Receivers(config, target.streams);
-  let [bytes, hasRollups, unwanted] = [0, false, 0];
+  let bytes = 0;
+  let hasRollups = false;
+  let unwanted = 0;
   let against: Refusal | undefined;
   await read(sequences, (message, size) => {
     const tooSmall = receivers.add(message, size);

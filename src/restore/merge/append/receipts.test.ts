@@ -9,7 +9,8 @@ it("a run learns that another has taken over its append, also while the cluster 
   await using story = await StoryCluster.start("2.15");
   const { api } = story.session;
   await createStream(api.connection, { name: "A" }, { replicas: 3 });
-  const [{ config, created }, account] = [await api.streamInfo("A"), await api.accountInfo()];
+  const { config, created } = await api.streamInfo("A");
+  const account = await api.accountInfo();
   const open = (): Promise<Receipts> => Receipts.open(story.session, config, account, 10);
   const step = { created, at: [], originals: [] };
   let earlier = await open();
@@ -25,7 +26,8 @@ it("the first step waits until the receipt stream receives its subjects", async 
   await using story = await StoryCluster.start("2.15");
   const { api } = story.session;
   await createStream(api.connection, { name: "A" });
-  const [{ config, created }, account] = [await api.streamInfo("A"), await api.accountInfo()];
+  const { config, created } = await api.streamInfo("A");
+  const account = await api.accountInfo();
   const receipts = await Receipts.open(story.session, config, account, 10);
   const receiptConfig = (await api.streamInfo(interimNames.receipts("A"))).config;
   await api.updateStream({ ...receiptConfig, subjects: ["elsewhere"] });

@@ -99,7 +99,8 @@ describe("where an undo puts a consumer", () => {
   it("CU-03: no message is missed, and none comes again that the plan does not count", () => {
     const sequence = fc.integer({ min: 0, max: 30 });
     const tenure = fc.tuple(sequence, sequence).map(([one, other]) => {
-      const [after, position] = [Math.min(one, other), Math.max(one, other)];
+      const after = Math.min(one, other);
+      const position = Math.max(one, other);
       return { after, position, delivered: position, mayHaveReached: position };
     });
     const situations = fc.record({

@@ -165,7 +165,8 @@ async function findFloor({ position, aboveFloor, config }: FormerConsumer, groun
 function acknowledgedAboveFloor(former: FormerConsumer, after: number, lastKnown: number): Tenure["aboveFloor"] {
   if (!former.aboveFloor?.exact) return undefined;
   const { exact, deliveries, pendingCount } = former.aboveFloor;
-  const [first, last] = [Math.max(after, former.position) + 1, Math.min(exact.upTo, lastKnown)];
+  const first = Math.max(after, former.position) + 1;
+  const last = Math.min(exact.upTo, lastKnown);
   const delivered = SequenceRanges.from(first <= last ? [[first, last]] : []);
   return {
     acknowledged: delivered.difference(SequenceRanges.from(exact.pending)),

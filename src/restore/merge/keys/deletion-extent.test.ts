@@ -15,7 +15,8 @@ interface Run {
 
 /** Returns the causes of each run, in the order earlier, detected, later. */
 function classify(runs: { earlier?: Run[]; detected: Run[]; later?: Run[] }): string[] {
-  let [sequence, timeMs] = [0, 0];
+  let sequence = 0;
+  let timeMs = 0;
   const expand = (group: readonly Run[] = []) =>
     group.map(({ count, pauseMs = 0, everyMs = 10, hadValue = true }) => {
       timeMs += pauseMs;
@@ -24,8 +25,10 @@ function classify(runs: { earlier?: Run[]; detected: Run[]; later?: Run[] }): st
         return { name: `${++sequence}`, sequence, timeMs, hadValue };
       });
     });
-  const [earlier, after] = [expand(runs.earlier), sequence];
-  const [detected, upTo] = [expand(runs.detected), ++sequence];
+  const earlier = expand(runs.earlier);
+  const after = sequence;
+  const detected = expand(runs.detected);
+  const upTo = ++sequence;
   const all = [...earlier, ...detected, ...expand(runs.later)];
   const causes = classifyMarkers(all.flat(), { earliest: 0, after, upTo });
   return all.map((markers) => [...new Set(markers.map((marker) => causes.get(marker)))].join());

@@ -28,7 +28,8 @@ export type MarkerCause = "accident" | "uncertain" | "unrelated";
 /** The pace is the time that this many consecutive deletions take. */
 const batchSize = 10;
 /** Deletions still count as bulk at a fifth of the accident's pace, or at a batch per second. */
-const [maxSlowdown, minBatchMs] = [5, 1_000];
+const maxSlowdown = 5;
+const minBatchMs = 1_000;
 /** A script may stall for this long without having ended. */
 const minPauseMs = 5 * 60_000;
 
@@ -75,7 +76,8 @@ export function classifyMarkers(
   }
 
   // The backup before the loss accepted the earlier deletions, so only an uninterrupted run is restored unasked.
-  let [startMs, bulkStartMs] = [first.timeMs, first.timeMs];
+  let startMs = first.timeMs;
+  let bulkStartMs = first.timeMs;
   for (const marker of earlier.toReversed()) {
     const continues = startMs - marker.timeMs <= paceMs;
     const isSuspect = bulkStartMs - marker.timeMs <= pauseMs;
@@ -110,7 +112,9 @@ function inBatches(markers: readonly DeleteMarker[], maxMs: number): DeleteMarke
 
 /** The longest run of markers without a pause of more than `maxPauseMs`. The later one wins a tie. */
 function largestRun(markers: readonly DeleteMarker[], maxPauseMs: number): readonly DeleteMarker[] {
-  let [start, largestStart, largestEnd] = [0, 0, 0];
+  let start = 0;
+  let largestStart = 0;
+  let largestEnd = 0;
   for (const [index, { timeMs }] of markers.entries()) {
     if (timeMs - (markers[index - 1]?.timeMs ?? timeMs) > maxPauseMs) start = index;
     if (index + 1 - start >= largestEnd - largestStart) [largestStart, largestEnd] = [start, index + 1];

@@ -44,10 +44,8 @@ for (const version of ["2.10", "2.15"]) {
       await nats("kv", "put", "conf", "db.host", "old");
       await nats("object", "add", "files");
       await nats("object", "put", "files", story.path("old"), "--name", "a/b.bin", "--no-progress");
-      const [keys, objects] = [
-        await bucketBackup(story.session, "KV_conf"),
-        await bucketBackup(story.session, "OBJ_files"),
-      ];
+      const keys = await bucketBackup(story.session, "KV_conf");
+      const objects = await bucketBackup(story.session, "OBJ_files");
       const to = await thisMoment();
       await nats("kv", "put", "conf", "db.host", "bad");
       await nats("kv", "put", "conf", "db.new", "bad");
@@ -97,14 +95,13 @@ for (const version of ["2.10", "2.15"]) {
       await using leaf = await LocalServer.start({ version, domain: "leaf", config });
       await using atLeaf = await openTestSession(leaf.url);
       const api = new JetStreamApi(atLeaf.api.connection, { domain: "hub" });
-      const [kv, store] = [await RawBucket.create(hub.nc, "conf"), await RawObjectStore.create(hub.nc, "files")];
+      const kv = await RawBucket.create(hub.nc, "conf");
+      const store = await RawObjectStore.create(hub.nc, "files");
       const namesake = await RawBucket.create(api.connection, "conf");
       await kv.put("a", "old");
       await store.put("a", "the old content");
-      const [keys, objects] = [
-        await bucketBackup(hub.session, kv.stream),
-        await bucketBackup(hub.session, store.stream),
-      ];
+      const keys = await bucketBackup(hub.session, kv.stream);
+      const objects = await bucketBackup(hub.session, store.stream);
       for (const { stream } of [kv, store]) await purgeStream(hub.nc, stream);
       await eventually(() => api.streamInfo(kv.stream));
       await undo(api, kv.stream, { backups: [keys] });

@@ -94,7 +94,8 @@ export const impossibleKeys = ({ keys }: KeysPlan): LeftKey[] =>
 
 /** The error for a plan with refusals. Pure. */
 export function keysRefusal({ plan: { stream }, refusals }: PreparedKeys): RelightError {
-  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ hint }) => hint)];
+  const texts = refusals.map(({ text }) => text);
+  const hints = refusals.map(({ hint }) => hint);
   return new RelightError("RESTORE_REFUSED", texts.join("; "), {
     context: { stream, refusals: refusals.map(withCure) },
     hint: hints.join(" "),

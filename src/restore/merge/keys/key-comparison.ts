@@ -98,7 +98,8 @@ export class KeyComparison implements Disposable {
         } else if (this.#oldReading[key] === reading) flags |= Has.doubt;
       }
       if (place === "live") {
-        const [oldSequence, oldTime] = [this.#oldSequence[key] as number, this.#oldTime[key] as bigint];
+        const oldSequence = this.#oldSequence[key] as number;
+        const oldTime = this.#oldTime[key] as bigint;
         // Without a moment both answers leave the key alone. So only a count depends on the checksum alone.
         const isSame = checksum === this.#oldChecksum[key] && (!to || (sequence === oldSequence && time === oldTime));
         const isOutdated = !isForeign && sequence < oldSequence && time < oldTime;

@@ -86,7 +86,8 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   const others = [...live.newest.keys(), ...mirrorOnly].filter((key) => !olds.has(key));
   for (const key of [...olds.keys(), ...others]) {
     if (!selection.has(key)) continue;
-    const [now, old] = [live.newest.get(key), ifPresent(olds.get(key), situation)];
+    const now = live.newest.get(key);
+    const old = ifPresent(olds.get(key), situation);
     const liveState = { isOutdated: isOutdated(now, olds.get(key)?.entry, situation), isAccident: deleted.has(now) };
     const action = !old && mirrorOnly.has(key) ? "delete" : actionFor(old, now, situation, liveState);
     if (action === undefined || action === "unchanged" || action === "newer") {
@@ -211,7 +212,8 @@ function addLastValues(olds: Map<string, OldEntry>, situation: KeysSituation, de
   const isDeleted = (key: string): boolean => deleted.has(live.newest.get(key) ?? backups.at(-1)?.newest.get(key));
   for (const from of [...backups, ...evidence, live]) {
     for (const key of from.newest.keys()) {
-      const [entry, old] = [isDeleted(key) ? lastValue(from, key) : undefined, olds.get(key)];
+      const entry = isDeleted(key) ? lastValue(from, key) : undefined;
+      const old = olds.get(key);
       if (!entry || !from.isWhole(entry)) continue;
       // A key that came and went between two backups, such as a lock, stays deleted.
       const isBetter = old ? entry.time > old.entry.time : from !== live && entry === from.newest.get(key);

@@ -11,9 +11,11 @@ const reserveOf = (oldSpace: number): number => Math.max(0.4 * oldSpace, 48 * me
 /** The heap is looked at after about so many bytes of entries. */
 const checkedEveryBytes = 2 * mebibyte;
 /** Roughly what an entry takes beside its name, and how much of a payload may stay as an object's description. */
-const [entryBytes, descriptionBytes] = [300, 8 * 1024];
+const entryBytes = 300;
+const descriptionBytes = 8 * 1024;
 /** Measured: what a plan adds to the entries for each key, and what a key with a long name can take in all. */
-const [plannedKeyBytes, wholeKeyBytes] = [250, 1_500];
+const plannedKeyBytes = 250;
+const wholeKeyBytes = 1_500;
 
 /**
  * Refuses a bucket whose plan does not fit into V8's heap. The process would otherwise die, and no other stream of the run

@@ -110,7 +110,8 @@ class ObjectWrites {
   }
 
   #begin(write: KeyWrite): Upload {
-    const [object, nuid] = [write.old?.entry.object ?? {}, newNuid()];
+    const object = write.old?.entry.object ?? {};
+    const nuid = newNuid();
     this.#unfinished.add(nuid);
     return { write, object, nuid, hash: createHash("sha256"), sent: 0, answered: 0, bytes: 0, failure: undefined };
   }

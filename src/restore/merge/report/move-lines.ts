@@ -65,7 +65,8 @@ export const goneLine = ({ gone, mayBeFewerGone }: ConsumerMove): string =>
     : "All messages that the consumer needs are still in the stream.";
 
 function sequencesText({ kept }: ConsumerMove): string {
-  const [first, last] = [kept?.pending[0]?.[0], kept?.pending.at(-1)?.[1]];
+  const first = kept?.pending[0]?.[0];
+  const last = kept?.pending.at(-1)?.[1];
   if (first === undefined || last === undefined) return "";
   return ` (${sequenceRangeText(first, last, groupDigits)})`;
 }

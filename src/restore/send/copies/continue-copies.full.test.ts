@@ -3,9 +3,11 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CopiedOrders, numbered } from "../../../../test/support/copied-orders.ts";
 
-const [old, fresh] = [numbered("old", 20), numbered("new", 5)];
+const old = numbered("old", 20);
+const fresh = numbered("new", 5);
 /** A source asks for its missing origin after 10 to 20 s. It repeats an unanswered request within 45 s. */
-const [askedMs, repeatedMs] = [23_000, 45_000];
+const askedMs = 23_000;
+const repeatedMs = 45_000;
 
 describe("a source in a cluster of 2.10 whose origin was missing for a while", { concurrency: true }, () => {
   for (const when of ["before", "during"]) {

@@ -44,7 +44,8 @@ describe("the split of a restore", () => {
       return seed % below;
     };
     for (let round = 0; round < 500; round++) {
-      const [length, count] = [1 + random(30), 1 + random(9)];
+      const length = 1 + random(30);
+      const count = 1 + random(9);
       const streams = Array.from({ length }, (_, index) =>
         stream(`S${index}`, random(20), ...Array.from({ length: random(3) }, () => `S${random(length + 2)}`)),
       );

@@ -15,7 +15,8 @@ import { type AccessSettings, readAccess } from "./access-settings.ts";
 import { userLine } from "./passwords.ts";
 
 const password = "correct horse";
-const [alice, bob] = [await userLine("alice", password), await userLine("bob", password)];
+const alice = await userLine("alice", password);
+const bob = await userLine("bob", password);
 const pem = (name: string): Promise<string> =>
   readFile(join(import.meta.dirname, "../../../../testdata/tls", `${name}.pem`), "utf8");
 
@@ -61,7 +62,8 @@ describe("a web UI that is running", () => {
           await mountSecret(directory, { users });
           await eventually(() => assert.match(log.slice(seen).join(), /reloaded the users file/), 5);
         };
-        const [ofAlice, ofBob = ""] = [await signIn("alice"), await signIn("bob")];
+        const ofAlice = await signIn("alice");
+        const ofBob = (await signIn("bob")) ?? "";
         const events = await ask("events", { headers: { cookie: ofBob } });
         front.events.send("before", 1);
 
@@ -84,8 +86,10 @@ describe("a web UI that is running", () => {
 
   it("serves a renewed certificate, but only with its key", () =>
     inTemporaryDirectory(async (directory) => {
-      const [old, renewed] = [await pem("server"), await pem("name-only")];
-      const [oldKey, newKey] = [await pem("server-key"), await pem("name-only-key")];
+      const old = await pem("server");
+      const renewed = await pem("name-only");
+      const oldKey = await pem("server-key");
+      const newKey = await pem("name-only-key");
       await mountSecret(directory, { crt: old, key: oldKey });
       const files = { certificate: join(directory, "crt"), certificateKey: join(directory, "key") };
       await withFront(await readAccess(files), async (port, _front, log) => {

@@ -77,7 +77,8 @@ describe("a restore on the page", () => {
       JSON.stringify(inBackup),
     );
 
-    const [first, second] = ["Restore ORDERS as ORDERS_COPY", "Restore ORDERS (replace)"];
+    const first = "Restore ORDERS as ORDERS_COPY";
+    const second = "Restore ORDERS (replace)";
     // The end is written down a moment after the page shows it.
     await eventually(async () => {
       const changes = (await listChanges(repository)).map(({ user, what, state }) => `${user}: ${what}: ${state}`);

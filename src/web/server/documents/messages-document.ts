@@ -65,7 +65,8 @@ export async function messagesDocument(repository: Repository, wanted: WantedMes
 
 /** The last `count` sequences. */
 function newestOf(sequences: SequenceRanges, count: number): SequenceRanges {
-  let [low, high] = [sequences.first - 1, sequences.last];
+  let low = sequences.first - 1;
+  let high = sequences.last;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     if (sequences.count - sequences.countUpTo(middle) <= count) high = middle;

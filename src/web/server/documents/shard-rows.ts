@@ -18,7 +18,8 @@ export function shardRows(
   const waiting = Map.groupBy(streamsWithoutBackup(facts), (one) => shardOf(one, shards.length));
   return shards.map((one): ShardRow => {
     const { index, isRunning, seenAt, report } = one;
-    const [shard, own = []] = [shardText(one), stored.get(index)];
+    const shard = shardText(one);
+    const own = stored.get(index) ?? [];
     return {
       shard,
       isRunning,

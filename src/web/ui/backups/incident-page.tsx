@@ -10,7 +10,8 @@ import { useAction } from "../use-document.ts";
 /** One plan for all streams that were lost together, and then its job. */
 export function IncidentPage({ mayRestore }: { readonly mayRestore: boolean }) {
   const { query } = place.value;
-  const [incident, job] = [query.get("id"), query.get("job")];
+  const incident = query.get("id");
+  const job = query.get("job");
   const [plan, setPlan] = useState<RestorePlanDocument>();
   const { run, trouble } = useAction();
   useEffect(() => {

@@ -20,7 +20,8 @@ const maxShown = 200;
 /** Restores several streams of one account in one run, so that origins come before their mirrors. */
 export function RestorePage({ streams, mayRestore }: Props) {
   const { query } = place.value;
-  const [at, job] = [query.get("at"), query.get("job")];
+  const at = query.get("at");
+  const job = query.get("job");
   const accounts = listAccounts(streams);
   const [account = accounts[0]?.[0] ?? "", setAccount] = useState<string>();
   const [text, setText] = useState("");

@@ -21,7 +21,8 @@ interface Listeners {
 }
 
 const height = 220;
-const [hour, day] = [3_600, 86_400];
+const hour = 3_600;
+const day = 86_400;
 /** Between two times of the axis, in seconds. */
 const steps = [
   1,

@@ -93,7 +93,8 @@ async function startOperatorMode(host: Host): Promise<Installation> {
     return { ...(await openTenant(host, name, servers, { context: name.toLowerCase(), creds })), id: key };
   };
   await writeContext(host, servers, { context: "sys", creds: system.creds });
-  const [victim, decoy] = [await openAccount(bank), await openAccount(shop)];
+  const victim = await openAccount(bank);
+  const decoy = await openAccount(shop);
   return {
     victim,
     decoys: [decoy],
@@ -114,7 +115,8 @@ async function startHubWithLeaves(host: Host): Promise<Installation> {
   };
   const hub = await startDomain("hub", `listen: "127.0.0.1:${leafPort}"`);
   const remotes = `remotes: [{ url: "nats://app:app@127.0.0.1:${leafPort}", account: APP }]`;
-  const [victim, otherLeaf] = [await startDomain("e1", remotes), await startDomain("e2", remotes)];
+  const victim = await startDomain("e1", remotes);
+  const otherLeaf = await startDomain("e2", remotes);
   await writeContext(host, hub.servers, passwordLogin("sys"));
   for (const domain of ["e1", "e2"]) await eventually(() => jsRequest(hub.connection, `$JS.${domain}.API.INFO`));
   return {
@@ -144,7 +146,8 @@ async function startTwoRegions(host: Host): Promise<Installation> {
     }
     return servers;
   };
-  const [east, west] = [await startRegion("east"), await startRegion("west")];
+  const east = await startRegion("east");
+  const west = await startRegion("west");
   await writeContext(host, east, passwordLogin("sys"));
   const shop = await openTenant(host, "SHOP", east, passwordLogin("shop"));
   const bankInEast = await openTenant(host, "BANK", east, passwordLogin("bank"));

@@ -74,7 +74,8 @@ export class PipelineApplication implements AsyncDisposable {
 
   async #work(step: PipelineStep, sendsNaks: boolean): Promise<void> {
     const nc = this.#client.connectionTo(step.from);
-    const [delivered, acknowledged] = [new Set<number>(), new Set<number>()];
+    const delivered = new Set<number>();
+    const acknowledged = new Set<number>();
     this.delivered.set(step.consumer, delivered);
     this.acknowledged.set(step.consumer, acknowledged);
     const reply = createInbox();

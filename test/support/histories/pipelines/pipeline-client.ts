@@ -84,7 +84,9 @@ export class PipelineClient implements AsyncDisposable {
 
   /** Stores a new object of two chunks, and returns its name. */
   async putObject(store: PipelineStream): Promise<string> {
-    const [name, nuid, bucket] = [randomUUID(), randomUUID(), bucketOf(store)];
+    const name = randomUUID();
+    const nuid = randomUUID();
+    const bucket = bucketOf(store);
     const content = randomBytes(2 * chunkBytes);
     await this.#publish(store, `$O.${bucket}.C.${nuid}`, content.subarray(0, chunkBytes));
     await this.#publish(store, `$O.${bucket}.C.${nuid}`, content.subarray(chunkBytes));
