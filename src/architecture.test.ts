@@ -142,9 +142,7 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     const deleting = files.filter(
       (file) => !isTest(file) && /\.deleteStream\(|`STREAM\.DELETE\./.test(readFileSync(join(src, file), "utf8")),
     );
-    const others = deleting.filter(
-      (file) => !/^restore\/(?:restore-unless-back|(?:create|merge|swap|send)\/)/.test(file),
-    );
+    const others = deleting.filter((file) => !/^restore\/(?:restore-missing|(?:create|merge|swap|send)\/)/.test(file));
     assert.deepEqual(others.sort(), [
       // Names that a cluster has assigned, and that no stream has.
       "cluster/apply/steps/delete-stub.ts",
@@ -231,9 +229,9 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     const readers = linesWith(/\b(?:asideStage|creationMark|restoreLeftover)\(/).map((line) => line.split(":")[0]);
     // The other two define them.
     assert.deepEqual([...new Set(readers)].sort(), [
-      "jetstream/aside.ts",
-      "jetstream/holder.ts",
+      "jetstream/name-holder.ts",
       "jetstream/restore-leftovers.ts",
+      "jetstream/set-aside-config.ts",
     ]);
   });
 

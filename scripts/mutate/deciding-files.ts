@@ -25,8 +25,8 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
   "verifying a restore or a drill": [
     "src/restore/send/compare/compare-stream.ts",
     "src/restore/send/compare/compare-consumers.ts",
-    "src/source/judge-stream.ts",
-    "src/drill/restore/judge-restored.ts",
+    "src/source/evaluate-stream.ts",
+    "src/drill/restore/evaluate-restored.ts",
   ],
 
   "giving up a replica": [
@@ -43,7 +43,7 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
     "src/backup/loss/compare-states.ts",
     "src/backup/loss/consumer-state-loss.ts",
     "src/backup/loss/evicted.ts",
-    "src/restore/losses/judge-loss.ts",
+    "src/restore/losses/classify-loss.ts",
   ],
   "calling a stream safe": ["src/maintenance/overview/overview.ts", "src/maintenance/overview/target-alarms.ts"],
 };

@@ -2,7 +2,7 @@ import type { Advice } from "../cluster/advice/advice.ts";
 import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
 import { findStream, type Ledger } from "../cluster/state/ledger.ts";
 import { isBeingRestored } from "../cluster/state/stream-losses.ts";
-import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
+import { type WatchedThing, watchedThings } from "../cluster/watch/watched-states.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 
 /** What can have an alarm. A `disk` stands for all lost messages, and has the name of a server that lost some. */

@@ -15,7 +15,7 @@ import { dayMs } from "../time/duration.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
 import { elapsedMs } from "./log-details.ts";
-import { thinOut } from "./upkeep.ts";
+import { thinOut } from "./maintenance-jobs.ts";
 
 /** Copies may run every few minutes, but retention and a look at the lifecycle rules are needed only once a day. */
 const upkeepEveryMs = dayMs;

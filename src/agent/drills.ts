@@ -6,7 +6,7 @@ import { countText, shortNameList } from "../text/text.ts";
 import { partOfShard } from "./due-work.ts";
 import type { EventDetails, JobContext } from "./job-context.ts";
 import { elapsedMs, sharedStreamDetails } from "./log-details.ts";
-import type { UpkeepContext } from "./upkeep.ts";
+import type { UpkeepContext } from "./maintenance-jobs.ts";
 
 type DrillContext = UpkeepContext & Pick<JobContext, "view" | "report">;
 

@@ -13,12 +13,12 @@ import type { DueWork } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
 import type { Jobs } from "./jobs.ts";
 import { elapsedMs } from "./log-details.ts";
+import { retain, type UpkeepResult, verify } from "./maintenance-jobs.ts";
 import { targetsOf } from "./named-targets.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
 import { ReplicaWatch } from "./replica-watch.ts";
 import { SizeMeter } from "./size-meter.ts";
 import { UnfinishedWatch } from "./unfinished-watch.ts";
-import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
 /** What one agent does for the whole repository, however many shards there are. It needs the repository's lease. */
 export class RepositoryWork {

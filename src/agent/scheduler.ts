@@ -12,7 +12,7 @@ import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
 import { PurgeWatch } from "./purge-watch.ts";
 import { RepositoryWork } from "./repository-work.ts";
-import { ShardMailbox } from "./shard-post.ts";
+import { ShardMailbox } from "./shard-mailbox.ts";
 import { drillWholeSite, isSiteDrillDue } from "./site-drills.ts";
 import { SiteWatch } from "./site-watch.ts";
 

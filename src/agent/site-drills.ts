@@ -8,8 +8,8 @@ import type { AgentSettings } from "./configuration/settings.ts";
 import { drillPassedText } from "./drills.ts";
 import type { JobContext } from "./job-context.ts";
 import { elapsedMs } from "./log-details.ts";
+import type { UpkeepContext } from "./maintenance-jobs.ts";
 import { isDue } from "./schedule.ts";
-import type { UpkeepContext } from "./upkeep.ts";
 
 /** A drill that gets the agent killed must not begin again at its next start. */
 const attemptKind = "drill-attempts-site";

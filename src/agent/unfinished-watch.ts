@@ -1,7 +1,7 @@
 import { ignoring } from "../errors.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
-import { anyAsideSubject } from "../jetstream/aside.ts";
 import type { Session } from "../jetstream/session.ts";
+import { anyAsideSubject } from "../jetstream/set-aside-config.ts";
 import {
   keepsWaiting,
   restoreRun,

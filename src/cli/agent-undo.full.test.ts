@@ -7,7 +7,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { commandsIn } from "../hints/read-hint.ts";
-import { setAside } from "../jetstream/aside.ts";
+import { setAside } from "../jetstream/set-aside-config.ts";
 import { writeMergeNotes } from "../repository/restores/merge-notes.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 

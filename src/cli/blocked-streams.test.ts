@@ -8,7 +8,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { commandsIn } from "../hints/read-hint.ts";
-import { setAside } from "../jetstream/aside.ts";
+import { setAside } from "../jetstream/set-aside-config.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
 import { listReports } from "../repository/reports/reports.ts";
 import { writeMergeNotes } from "../repository/restores/merge-notes.ts";

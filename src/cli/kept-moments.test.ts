@@ -5,7 +5,7 @@ import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, removeTemporaryStreams } from "../../test/support/stream-setup.ts";
 import { testedCases } from "../../test/support/tested-versions.ts";
-import { withoutAside } from "../jetstream/aside.ts";
+import { withoutAside } from "../jetstream/set-aside-config.ts";
 
 it("RN-2: a killed restore keeps the moment that its words meant", { skip: process.platform === "win32" }, async () => {
   // By its name the server is the same one behind the proxy.

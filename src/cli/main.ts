@@ -10,7 +10,6 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { isMovedFlag } from "./correction/habits.ts";
-import { Verbosity } from "./loudness.ts";
 import { forgetMoments } from "./options/moments.ts";
 import { foundConfiguration, preferOwnToMissing } from "./options/own-configuration.ts";
 import { noteTypedSigns } from "./options/site-choice.ts";
@@ -26,6 +25,7 @@ import {
 } from "./output/print-text.ts";
 import { showNames } from "./output/shown-names.ts";
 import { lastCommand } from "./run-command.ts";
+import { Verbosity } from "./verbosity.ts";
 
 /** Runs the command line; returns the exit code. */
 export async function main(args: readonly string[]): Promise<ExitCode> {

@@ -6,7 +6,7 @@ import { retry } from "../system/until.ts";
 import { apiError, hasErrCode, isUnansweredList, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
-import { isLeaderResponse } from "./is-led.ts";
+import { isLeaderResponse } from "./leader-response.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
 import { type List, type ListPage, type ListSource, readByName } from "./read-list.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { leftoversOf } from "./holder.ts";
+import { leftoversOf } from "./name-holder.ts";
 import { interimNames, leftoverText, restoreLeftover } from "./restore-leftovers.ts";
 
 const id = "d9CFA4WvEZKRWLzdJcP0Ki";

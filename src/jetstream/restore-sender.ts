@@ -5,8 +5,8 @@ import { groupDigits } from "../text/text.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
+import { IdleTimer } from "./idle-timer.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
-import { IdleTimer } from "./silence.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
 
 export interface RestoreProgress {

@@ -2,8 +2,8 @@ import { RelightError } from "../errors.ts";
 import type { Context } from "../system/context.ts";
 import { BlockQueue, blockBytes } from "./block-queue.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
+import { IdleTimer } from "./idle-timer.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
-import { IdleTimer } from "./silence.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
 
 export interface SnapshotProgress {

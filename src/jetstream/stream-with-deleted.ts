@@ -1,6 +1,6 @@
 import type { StreamInfo } from "./api-types.ts";
-import { isLeaderResponse } from "./is-led.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
+import { isLeaderResponse } from "./leader-response.ts";
 import { linkLimit } from "./link-limit.ts";
 
 /** A server lists all deleted sequences in one answer, so we ask only up to this count. */

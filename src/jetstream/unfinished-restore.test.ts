@@ -4,10 +4,10 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { logIn } from "./accounts/log-in.ts";
 import type { StreamConfig } from "./api-types.ts";
-import { setAside } from "./aside.ts";
 import { resolveConnectionSettings } from "./connection/resolve-connection-settings.ts";
 import { interimNames } from "./restore-leftovers.ts";
 import type { Session } from "./session.ts";
+import { setAside } from "./set-aside-config.ts";
 import { StreamLock } from "./stream-lock.ts";
 import { unfinishedRestore, unfinishedRestores } from "./unfinished-restore.ts";
 

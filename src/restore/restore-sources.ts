@@ -5,7 +5,7 @@ import type { Session } from "../jetstream/session.ts";
 import type { EventContext } from "../system/context.ts";
 import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
 import type { JobProgress } from "./job/job-meter.ts";
-import { withFirst } from "./job/with-first.ts";
+import { withFirst } from "./job/priority-streams.ts";
 import type { Times } from "./journal/run-place.ts";
 import { accountTarget, type RecordRequest, RunRecord, type RunWords } from "./journal/run-record.ts";
 import { StreamJournal } from "./journal/stream-journal.ts";

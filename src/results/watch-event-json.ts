@@ -1,6 +1,6 @@
 import type { StepRecord } from "../cluster/apply/recovery-request.ts";
 import type { Proposal, WatchEvent } from "../cluster/watch/watch-request.ts";
-import type { WatchedChange } from "../cluster/watch/watched-things.ts";
+import type { WatchedChange } from "../cluster/watch/watched-states.ts";
 import type { ClusterPlanJson, RecoveryOutcomeJson } from "./cluster-plan-json.ts";
 import { clusterPlanJson, recoveryOutcomeJson } from "./cluster-plan-json.ts";
 

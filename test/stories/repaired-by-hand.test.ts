@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
-import { withoutAside } from "../../src/jetstream/aside.ts";
+import { withoutAside } from "../../src/jetstream/set-aside-config.ts";
 import { listReports } from "../../src/repository/reports/reports.ts";
 import { runUntil } from "../support/accidents/run-until.ts";
 import { askLeader } from "../support/ask-leader.ts";

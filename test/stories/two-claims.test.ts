@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { thinOut } from "../../src/agent/upkeep.ts";
+import { thinOut } from "../../src/agent/maintenance-jobs.ts";
 import { siteNamed } from "../../src/repository/sites/pick-sites.ts";
 import { readSites } from "../../src/repository/sites/site-list.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";

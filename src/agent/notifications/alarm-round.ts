@@ -17,7 +17,7 @@ import { endsWithin } from "../../system/ends-within.ts";
 import type { AgentAccount } from "../agent-accounts.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import type { JobContext } from "../job-context.ts";
-import { RestoreLogger } from "../restore-news.ts";
+import { RestoreLogger } from "../restore-logger.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
 import { foldChanges, foldIncidents, markTogether } from "./fold-alarms.ts";

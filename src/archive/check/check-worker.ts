@@ -11,7 +11,7 @@ import { ArchiveWalk } from "../../formats/archive/archive-walk.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { serveOrders } from "../../system/workers/worker-task.ts";
-import { taskKernels } from "../kept-kernels.ts";
+import { taskKernels } from "../task-kernels.ts";
 import { type CheckAnswer, type CheckShared, Count, consumerColumns, Flag, packReport } from "./check-protocol.ts";
 
 export interface CheckOrder {

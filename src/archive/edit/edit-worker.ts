@@ -8,8 +8,8 @@ import { runEdit, WrongForecast } from "../../formats/edit/run-edit.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import { currentDate } from "../../system/context.ts";
 import { serveOrders } from "../../system/workers/worker-task.ts";
-import { taskKernels } from "../kept-kernels.ts";
 import { outlineOf } from "../outline-of.ts";
+import { taskKernels } from "../task-kernels.ts";
 import { type EditAnswer, EditCounter, type EditOrder } from "./edit-protocol.ts";
 import { PackedFile } from "./packed-file.ts";
 

@@ -2,7 +2,7 @@
 import { S2Packer } from "../../formats/s2/s2-packer.ts";
 import { PipeBroken, PipeReader, type SharedPipe } from "../../system/workers/shared-pipe.ts";
 import { serveOrders } from "../../system/workers/worker-task.ts";
-import { taskKernels } from "../kept-kernels.ts";
+import { taskKernels } from "../task-kernels.ts";
 import { storeWritten } from "./edit-protocol.ts";
 import { PieceFile } from "./piece-file.ts";
 

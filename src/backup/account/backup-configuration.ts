@@ -6,7 +6,7 @@ import { configFileName, formatConfigEntry } from "../../formats/directory/confi
 import { Flag } from "../../hints/flag.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { leftoverText } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { taskKernels } from "../../archive/kept-kernels.ts";
+import { taskKernels } from "../../archive/task-kernels.ts";
 import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -9,7 +9,7 @@ import { snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { currentDate } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
-import { evaluateBackup } from "../stream/judge-backup.ts";
+import { evaluateBackup } from "../stream/evaluate-backup.ts";
 import { lacksConsumers, listedConsumers } from "../stream/listed-consumers.ts";
 import type { ReceiveOptions } from "../stream/receive-archive.ts";
 import type { Taken } from "../stream/take-proven-archive.ts";

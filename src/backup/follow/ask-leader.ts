@@ -1,6 +1,6 @@
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { isLeaderResponse } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Clock } from "../../system/clock.ts";
 

@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { Clock } from "../../system/clock.ts";

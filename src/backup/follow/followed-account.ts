@@ -1,8 +1,8 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
-import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
+import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { listReachableStreams } from "../../jetstream/reachable-streams.ts";
 import type { Session } from "../../jetstream/session.ts";

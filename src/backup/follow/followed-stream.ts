@@ -3,9 +3,9 @@ import { asRelightError, ignoring, isRelightError, type RelightError } from "../
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
-import { holderOf } from "../../jetstream/holder.ts";
-import { isLeaderResponse } from "../../jetstream/is-led.ts";
+import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ChainEnd, Change, SeenState } from "../../repository/log/change.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";

@@ -28,7 +28,7 @@ import {
   selectedLosses,
 } from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
-import { defaultCompareWithinMs } from "./due-slice.ts";
+import { defaultCompareWithinMs } from "./comparison-slice.ts";
 import { ExpectedDeletions } from "./expected-deletions.ts";
 import { FollowedLosses } from "./followed-losses.ts";
 import { type KeptProgress, keptProgress } from "./kept-progress.ts";

@@ -7,9 +7,9 @@ import type { CutSegment } from "../../repository/snapshots/segment-cutter.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { compareSegments, type SegmentComparison } from "./compare-segments.ts";
+import { dueSlice, type Slice, wholeSlice } from "./comparison-slice.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { lackingIn } from "./disagreement.ts";
-import { dueSlice, type Slice, wholeSlice } from "./due-slice.ts";
 import type { StoreContext } from "./store-context.ts";
 
 export interface LastBackup {

@@ -11,7 +11,7 @@ import {
 } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { type ExpectedStream, evaluateStream, expectEnds, type JudgedStream } from "../../source/judge-stream.ts";
+import { type ExpectedStream, evaluateStream, expectEnds, type JudgedStream } from "../../source/evaluate-stream.ts";
 import { timeText } from "../../text/text.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { LastBackup } from "./check-backup.ts";

@@ -15,7 +15,7 @@ import {
   sketchRestore,
 } from "../../../test/support/sketch-backup.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import { setAside } from "../../jetstream/aside.ts";
+import { setAside } from "../../jetstream/set-aside-config.ts";
 import type { EarlierStream, KeyLevel, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
 import type { FirstLook } from "./decide-reading.ts";

@@ -1,6 +1,6 @@
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
@@ -14,13 +14,13 @@ import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
 import type { CheckedPurges } from "./check-purges.ts";
+import type { JudgedKeys } from "./classify-keys.ts";
+import { comparedInFull, markComparisonOverdue } from "./comparison-slice.ts";
 import { skippingText } from "./consumers-ahead.ts";
 import type { History } from "./decide-history.ts";
 import { type FirstLook, lastBackupOf, sameStreamBackup } from "./decide-reading.ts";
-import { comparedInFull, markComparisonOverdue } from "./due-slice.ts";
 import { withoutExpiredHistory } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
-import type { JudgedKeys } from "./judge-keys.ts";
 import type { MergedSegments } from "./merge-segments.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";

@@ -10,8 +10,8 @@ import type { LossKind } from "../loss/compare-states.ts";
 import { lostAtRestart } from "../loss/lost-at-restart.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import type { CheckedRestores, SeenAfterRestore } from "./check-restores.ts";
+import type { JudgedKeys } from "./classify-keys.ts";
 import { type Loss, newBranch } from "./find-loss.ts";
-import type { JudgedKeys } from "./judge-keys.ts";
 
 /** What has happened to a stream since its last backup, and what follows for that backup. */
 export interface History {

@@ -10,7 +10,7 @@ import {
 } from "../../../test/support/interrupted-backups.ts";
 import { startRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { keptText } from "./kept-text.ts";
+import { keptText } from "./checkpoint-text.ts";
 
 it("RP-56: three failed backups in a row store a stream once, with other backups and prunes in between", async () => {
   await using story = await RepositoryStory.start("2.15");

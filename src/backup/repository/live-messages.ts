@@ -1,9 +1,9 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { retryUntilLeader } from "../../jetstream/retry-until-leader.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { timings } from "../../jetstream/timings.ts";
-import { retryUntilLeader } from "../../jetstream/until-led.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { readBlocks, suitsBlocks } from "./read-blocks.ts";

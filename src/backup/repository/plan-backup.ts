@@ -20,13 +20,13 @@ import {
   selectedLosses,
 } from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
+import { classifyHistory } from "./classify-history.ts";
+import { classifyKeys } from "./classify-keys.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
 import { type AccountObservation, ExpectedDeletions } from "./expected-deletions.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
-import { classifyHistory } from "./judge-history.ts";
-import { classifyKeys } from "./judge-keys.ts";
 import { exactState } from "./live-messages.ts";
 import { type FailedAccount, missingStreamFailures, type NamedSession, vanishedSince } from "./named-accounts.ts";
 import { readConsumers } from "./read-consumers.ts";

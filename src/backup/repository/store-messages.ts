@@ -8,7 +8,7 @@ import type { Segment, StreamRecord } from "../../repository/snapshots/stream-re
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";
 import { exactState, readExactly, type SeenStream, undelivered } from "./live-messages.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
-import { type ReadStream, readTrailingWrites } from "./read-on.ts";
+import { type ReadStream, readTrailingWrites } from "./read-trailing-writes.ts";
 import type { StoreContext } from "./store-context.ts";
 import { StreamSink } from "./stream-sink.ts";
 

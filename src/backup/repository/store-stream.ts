@@ -7,6 +7,8 @@ import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapsho
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { checkPurges, pendingPurges } from "./check-purges.ts";
+import { classifyHistory } from "./classify-history.ts";
+import { classifyKeys } from "./classify-keys.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
@@ -25,8 +27,6 @@ import { expiredHistories } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { JudgedBy } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
-import { classifyHistory } from "./judge-history.ts";
-import { classifyKeys } from "./judge-keys.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";

@@ -18,7 +18,7 @@ import { newSiteOf } from "./first-backup.ts";
 import { LiveSite, type SiteServers } from "./live-site.ts";
 import { SiteMatcher } from "./match-site.ts";
 import { type Placement, placeServers, type Search } from "./place-servers.ts";
-import { isRelated } from "./site-kinship.ts";
+import { isRelated } from "./site-lineage.ts";
 import { hasOtherServers, withStay } from "./stays.ts";
 import { takeServers } from "./take-servers.ts";
 

@@ -11,9 +11,9 @@ import { isStillThere, isUnseen, type KnownSite, serversOf } from "../../reposit
 import type { Repository } from "../../repository/repository.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import type { Context } from "../../system/context.ts";
-import { classifySite, type Testimony, type Verdict } from "./judge-site.ts";
+import { classifySite, type Testimony, type Verdict } from "./classify-site.ts";
 import type { LiveSite } from "./live-site.ts";
-import { hadLastMessages, isContrary, isRelated, type Kinship, siteLineage } from "./site-kinship.ts";
+import { hadLastMessages, isContrary, isRelated, type Kinship, siteLineage } from "./site-lineage.ts";
 
 /** A site, and what the servers are to it. */
 export interface Match extends Verdict {

@@ -13,7 +13,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { nameList } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { hasSameNames, isKnownSite, type Match, type SiteMatcher } from "./match-site.ts";
-import { isRelated } from "./site-kinship.ts";
+import { isRelated } from "./site-lineage.ts";
 import { restoresFrom } from "./take-servers.ts";
 
 /** Where some servers belong. Without `own`, they get a new site. */

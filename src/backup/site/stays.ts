@@ -1,6 +1,6 @@
 import { compareNames, type SeenServer, shareAddress, sharePlace, shareProcess } from "../../jetstream/seen-server.ts";
 import { currentServers, isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
-import { isRelated, type Kinship } from "./site-kinship.ts";
+import { isRelated, type Kinship } from "./site-lineage.ts";
 
 type Servers = readonly SeenServer[];
 

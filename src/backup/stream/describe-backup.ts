@@ -1,11 +1,11 @@
 import { formatBackupJson } from "../../formats/directory/backup-json.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
-import { holderOf } from "../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { anyOriginSubject, interimNames, leftoverText, originOf } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
 import { buildManifest } from "./build-manifest.ts";
 import { type StreamMovement, streamMovements } from "./stream-movement.ts";

@@ -10,7 +10,7 @@ import { clockOf } from "../../system/context.ts";
 import { pause, retry } from "../../system/until.ts";
 import { whileConnecting } from "./backup-events.ts";
 import { captureArchive, needsCapture } from "./capture-archive.ts";
-import { type BackupVerdict, evaluateBackup } from "./judge-backup.ts";
+import { type BackupVerdict, evaluateBackup } from "./evaluate-backup.ts";
 import { type ListedConsumers, lacksConsumers, listedConsumers, mustInsertConsumers } from "./listed-consumers.ts";
 import { type ReceivedArchive, type ReceiveOptions, receiveArchive } from "./receive-archive.ts";
 import { streamMovements } from "./stream-movement.ts";

@@ -12,9 +12,9 @@ import { flagOption } from "../options/flag-option.ts";
 import { foundConfiguration } from "../options/own-configuration.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
+import { checkLabel, printTried, triedJson } from "../output/check-lines.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
-import { checkLabel, printTried, triedJson } from "../output/tried-lines.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 
 interface AgentFlags extends ShardFlags {
@@ -110,7 +110,7 @@ async function run(
   reload: { now: () => void },
 ): Promise<AgentEnd> {
   keepHeapSmall();
-  const { superviseAgent } = await import("../../agent/keep-agent.ts");
+  const { superviseAgent } = await import("../../agent/supervise-agent.ts");
   // Neither a store that does not answer nor work that was left behind may hold up the end.
   const end: AgentEnd = { signal: context.signal };
   const leaveAfter = (ms: number): unknown =>

@@ -12,6 +12,7 @@ import { recoveryOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addChoiceOptions, choicesIn } from "../options/choice-options.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
+import { whereaboutsOfAccounts } from "../options/hint-args.ts";
 import {
   addRecoveryOptions,
   openRecoverySources,
@@ -20,7 +21,6 @@ import {
 } from "../options/recovery-options.ts";
 import { dryRunOption, jsonOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
-import { whereaboutsOfAccounts } from "../options/whereabouts.ts";
 import { printLossSummary } from "../output/loss-summary.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";

@@ -104,7 +104,7 @@ async function drill(
 ): Promise<Drilled> {
   const { drillRestore, lateShardsOf } = await import("../../drill/restore/drill-restore.ts");
   const { drillSite } = await import("../../drill/site/drill-site.ts");
-  const { givenKeys } = await import("../given-keys.ts");
+  const { givenKeys } = await import("../site-drill-keys.ts");
   const keys = givenKeys(command);
   const repository = await openRepositoryFromFlags(flags);
   let expired: readonly StreamName[] = [];

@@ -22,15 +22,15 @@ import { snapshotName } from "../options/moments.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { openRepositoryFromFlags } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
-import { restoreCommand } from "../options/restore-command.ts";
-import { addRestoreOptions, choicesOf, type RestoreFlags } from "../options/restore-options.ts";
 import {
   accountRestoreArgs,
   buildShardRequest,
   routeWords,
   siteRestoreArgs,
   timesPrinter,
-} from "../options/run-words.ts";
+} from "../options/restore-args.ts";
+import { restoreCommand } from "../options/restore-command.ts";
+import { addRestoreOptions, choicesOf, type RestoreFlags } from "../options/restore-options.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { toSiteOption } from "../options/site-choice.ts";

@@ -14,12 +14,12 @@ import { countText, foldByCause, shortNameList, timeText } from "../../text/text
 import { spanText } from "../../time/duration.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { titleOf } from "../../web/server/documents/problems.ts";
+import { whereaboutsOf } from "../options/hint-args.ts";
 import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { enterSite, type OpenSites, openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { siteNameOf } from "../options/site-choice.ts";
-import { whereaboutsOf } from "../options/whereabouts.ts";
 import { summarizeHolds } from "../output/holds-report.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { Repository } from "../../repository/repository.ts";
 import { suggestConnections } from "../output/suggest.ts";
 import { accountChoiceOf } from "./account-choice.ts";
-import { whereaboutsOf } from "./whereabouts.ts";
+import { whereaboutsOf } from "./hint-args.ts";
 
 /**
  * A command that reads only the repository cannot tell which account a typed connection belongs to, and an explicit

@@ -2,7 +2,7 @@ import type { Advice } from "../../cluster/advice/advice.ts";
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
 import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
-import type { Light } from "../../cluster/state/light.ts";
+import type { Light } from "../../cluster/state/status-light.ts";
 import { Flag } from "../../hints/flag.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { countText, formatBytes, groupDigits, nameList, timeText } from "../../text/text.ts";

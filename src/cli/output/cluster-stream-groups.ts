@@ -1,6 +1,6 @@
 import type { StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
 import { streamKey } from "../../cluster/state/ledger.ts";
-import type { Light } from "../../cluster/state/light.ts";
+import type { Light } from "../../cluster/state/status-light.ts";
 import { countText, readableTimes } from "../../text/text.ts";
 
 /** Unhealthy streams with the same state and the same reason. */

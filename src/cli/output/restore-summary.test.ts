@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { RelightError } from "../../errors.ts";
-import { leavingWarnings } from "../../restore/plan/plan-leaving.ts";
+import { leavingWarnings } from "../../restore/plan/plan-removed-messages.ts";
 import { type Remark, remarkText, withRemarkCodes } from "../../restore/plan/remarks.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";

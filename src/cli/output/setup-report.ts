@@ -5,9 +5,9 @@ import type { Tried } from "../../agent/try-receivers.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { usersShell } from "../../hints/windows-shells.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
+import { printTried, triedJson } from "./check-lines.ts";
 import { printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
-import { printTried, triedJson } from "./tried-lines.ts";
 
 export interface FinishedSetup {
   /** False if the agent's file was there, and was only checked. */

@@ -1,5 +1,5 @@
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
-import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
+import type { WatchedChange } from "../../cluster/watch/watched-states.ts";
 import { Flag } from "../../hints/flag.ts";
 import { commandText } from "../../hints/shell-command.ts";
 import { lossReportLines } from "../../restore/losses/loss-report-text.ts";

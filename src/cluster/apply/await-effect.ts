@@ -7,8 +7,8 @@ import type { PlanRequest } from "../plan/plan-request.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
-import { evaluateStep } from "./judge-step.ts";
-import { isBack, whatChanged } from "./what-changed.ts";
+import { evaluateStep } from "./evaluate-step.ts";
+import { isBack, whatChanged } from "./probe-changes.ts";
 
 export interface AwaitedEffect {
   readonly step: PlanStep;

@@ -10,7 +10,7 @@ import {
   three,
 } from "../../../test/support/sketch-situation.ts";
 import { viewOf } from "../plan/view.ts";
-import { manualChecks } from "./outcome-of.ts";
+import { manualChecks } from "./recovery-outcome.ts";
 
 const late = { name: "late", durable: true, replicas: 1, servers: ["n3"], delivered: 5, ackFloor: 5 };
 const emptied = (name: string): ReturnType<typeof replicated> => replicated(name, ["+n3"], "n3", { lastSeq: 0 });

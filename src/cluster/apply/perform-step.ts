@@ -9,8 +9,8 @@ import { timestamp } from "../../system/timestamp.ts";
 import { changeLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
-import { noteBegun, noteDone } from "../plan/note-done.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
+import { noteBegun, noteDone } from "../plan/record-step.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import { viewOf } from "../plan/view.ts";
 import {
@@ -30,7 +30,7 @@ import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
 import { lossAfter, lossesBefore } from "./recovery-losses.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
-import { executeStep } from "./steps/carry-out.ts";
+import { executeStep } from "./steps/execute-step.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
 export interface StepExecution {

@@ -28,16 +28,16 @@ import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
 import { type Allowances, isForServer, leftOf, nextRecoveryStep } from "./next-step.ts";
-import { buildRecoveryOutcome, manualChecks } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
+import { isBack, whatChanged } from "./probe-changes.ts";
 import type { RecoveryBackups } from "./recovery-backups.ts";
 import { recoveryLossReport } from "./recovery-losses.ts";
+import { buildRecoveryOutcome, manualChecks } from "./recovery-outcome.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
 import { faultChecks } from "./steps/restore-lost.ts";
 import { isAnswer, streamOfStep, Tally } from "./tally.ts";
-import { isBack, whatChanged } from "./what-changed.ts";
 
 const defaultMaxWaitMs = 900_000;
 

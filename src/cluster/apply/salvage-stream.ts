@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { buildManifest } from "../../backup/stream/build-manifest.ts";
 import { captureArchive } from "../../backup/stream/capture-archive.ts";
-import { evaluateBackup } from "../../backup/stream/judge-backup.ts";
+import { evaluateBackup } from "../../backup/stream/evaluate-backup.ts";
 import { RelightError } from "../../errors.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../../formats/directory/backup-json.ts";
 import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";

@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 import { replicated, type Situation, sketchRequest, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import type { Probe } from "../state/cluster-state.ts";
+import { whatChanged } from "./probe-changes.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
-import { whatChanged } from "./what-changed.ts";
 
 /** Judges a situation at a time in ms. */
 const judge = (timer: SettleTimer, situation: Situation, atMs: number): ReturnType<SettleTimer["judge"]> => {

@@ -2,8 +2,8 @@ import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
+import { unheardAccounts, whatChanged } from "./probe-changes.ts";
 import type { LeftOver } from "./recovery-request.ts";
-import { unheardAccounts, whatChanged } from "./what-changed.ts";
 
 /**
  * How long to wait for a cluster to settle after a loss, in ms. A leader hears from a dead server for 10 s more, a

@@ -6,8 +6,8 @@ import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } f
 import { deletedStreams } from "../state/deleted-streams.ts";
 import { isKnown, isUnknown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
-import { byLight, type Light, worstLight } from "../state/light.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
+import { byLight, type Light, worstLight } from "../state/status-light.ts";
 import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
 import { diagnoseServer, removedAndBack, type ServerVerdict } from "./diagnose-server.ts";
 import { diagnoseStreams, type StreamState, type StreamVerdict, silentConsumers } from "./diagnose-stream.ts";

@@ -1,8 +1,8 @@
 import { countText, nameList } from "../../text/text.ts";
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
-import type { Light } from "../state/light.ts";
 import { slackOf } from "../state/quorum.ts";
+import type { Light } from "../state/status-light.ts";
 import { findListingFailure } from "./listing-failure.ts";
 import { claimants } from "./meta-health.ts";
 

@@ -2,8 +2,8 @@ import { timeText } from "../../text/text.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { Light } from "../state/light.ts";
 import type { ObservedServer } from "../state/observed-server.ts";
+import type { Light } from "../state/status-light.ts";
 
 export type ServerCondition =
   | "healthy"

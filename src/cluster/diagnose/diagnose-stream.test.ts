@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import type { PeerHealth } from "../../jetstream/keeps-up.ts";
+import type { PeerHealth } from "../../jetstream/replica-lag.ts";
 import type { ObservedReplica, ObservedStream, Sight } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
 import { diagnoseStream, diagnoseStreams, type StreamState } from "./diagnose-stream.ts";

@@ -20,8 +20,8 @@ import { checkStreams } from "./check-streams.ts";
 import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
 import { describeMeta } from "./describe-meta.ts";
 import { describeServers, spokenOf } from "./describe-servers.ts";
+import { type ConnectedServer, isAlone } from "./domain-servers.ts";
 import { type AccountJwts, withForeignOrigins, withServerImports } from "./find-foreign-origins.ts";
-import { type ConnectedServer, isAlone } from "./servers-here.ts";
 import { probeAsSystem, type SystemView } from "./system-view.ts";
 
 export interface ObserveOptions extends Context {

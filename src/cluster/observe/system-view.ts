@@ -2,8 +2,8 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { type Context, clockOf } from "../../system/context.ts";
 import { isUnknown, type Known } from "../state/known.ts";
 import { askServer, pingServers } from "./ask-servers.ts";
+import { type ConnectedServer, serversHere } from "./domain-servers.ts";
 import type { AccountDetail, HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
-import { type ConnectedServer, serversHere } from "./servers-here.ts";
 
 /** Everything that the servers themselves reported in one probe. */
 export interface SystemView {

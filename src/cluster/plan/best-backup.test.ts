@@ -15,8 +15,8 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { findMissingStreams } from "./missing-streams.ts";
-import { noteBegun } from "./note-done.ts";
 import type { UsableBackup } from "./plan-request.ts";
+import { noteBegun } from "./record-step.ts";
 import { viewOf } from "./view.ts";
 
 const created = "2026-01-01T00:00:00Z";

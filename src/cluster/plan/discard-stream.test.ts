@@ -14,8 +14,8 @@ import {
   whole,
 } from "../../../test/support/sketch-situation.ts";
 import { pendingBackup } from "../state/pending-restores.ts";
-import { noteBegun, noteDone } from "./note-done.ts";
 import { planCluster } from "./plan-cluster.ts";
+import { noteBegun, noteDone } from "./record-step.ts";
 
 /** FRESH has no backup, and is still assigned to w1, which Relight has removed. */
 const orphaned: Situation = {

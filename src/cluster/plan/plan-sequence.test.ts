@@ -11,8 +11,8 @@ import {
 import type { Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { noteDone } from "./note-done.ts";
 import { planCluster } from "./plan-cluster.ts";
+import { noteDone } from "./record-step.ts";
 
 /**
  * A recovery as it goes: look, merge, plan, do the first step that is ready, note it, look again. Each stage is what

@@ -5,9 +5,9 @@ import { backup } from "../../../test/support/sketch-situation.ts";
 import { clusterStateOf } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { lossBlocker } from "./coverage.ts";
-import { noteBegun } from "./note-done.ts";
 import { planCluster } from "./plan-cluster.ts";
 import { defaultThresholds, noWords, type PlanRequest, type UsableBackup } from "./plan-request.ts";
+import { noteBegun } from "./record-step.ts";
 import { viewOf } from "./view.ts";
 
 const check = { seq: 400, keptSeq: 300, reused: { seq: 301, time: time(35) } };

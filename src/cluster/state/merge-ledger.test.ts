@@ -9,7 +9,7 @@ import {
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
 import { makeStep, verifications } from "../plan/make-step.ts";
-import { noteBegun, noteDone } from "../plan/note-done.ts";
+import { noteBegun, noteDone } from "../plan/record-step.ts";
 import type { Probe } from "./cluster-state.ts";
 import { acceptStream, emptyLedger, findStream, type Ledger } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";

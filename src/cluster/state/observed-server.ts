@@ -1,4 +1,4 @@
-import type { PeerHealth } from "../../jetstream/keeps-up.ts";
+import type { PeerHealth } from "../../jetstream/replica-lag.ts";
 import type { Known } from "./known.ts";
 
 /**

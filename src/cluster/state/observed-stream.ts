@@ -1,6 +1,6 @@
 import type { ConsumerProgress } from "../../backup/loss/consumer-state-loss.ts";
 import type { Placement } from "../../jetstream/api-types.ts";
-import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/replica-lag.ts";
 import type { UnfinishedRestore } from "../../jetstream/unfinished-restore.ts";
 import { isKnown, type Known, knownOr } from "./known.ts";
 import type { ObservedPeer } from "./observed-server.ts";

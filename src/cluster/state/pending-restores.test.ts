@@ -13,7 +13,7 @@ import {
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
 import { findMissingStreams } from "../plan/missing-streams.ts";
-import { noteBegun, noteDone } from "../plan/note-done.ts";
+import { noteBegun, noteDone } from "../plan/record-step.ts";
 import { viewOf } from "../plan/view.ts";
 import type { ObservedStream } from "./cluster-state.ts";
 import {

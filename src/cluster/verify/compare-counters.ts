@@ -1,4 +1,4 @@
-import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/replica-lag.ts";
 import {
   differenceText,
   isLikeLeader,

@@ -1,7 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import { differingSequence } from "../../jetstream/copies/compare-mirror.ts";
-import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import {
   aheadText,

@@ -1,8 +1,8 @@
 import { createHash, hash } from "node:crypto";
 import { createInbox, type Msg, type NatsConnection } from "@nats-io/nats-core";
 import { type Delivery, parseDelivery, type RawMessage, rawMessage } from "../../jetstream/capture/raw-message.ts";
+import { IdleTimer } from "../../jetstream/idle-timer.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
-import { IdleTimer } from "../../jetstream/silence.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 import type { Context } from "../../system/context.ts";
 import type { AimedConsumer } from "./aim-consumer.ts";

@@ -1,7 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
 import type { Pace } from "./read-ranges.ts";

@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
+import { isReplicaCaughtUp } from "../../jetstream/replica-lag.ts";
 import type { Context } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type Patience, pause, until } from "../../system/until.ts";

@@ -10,7 +10,7 @@ import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-reque
 import { viewOf } from "../plan/view.ts";
 import { ServerAddresses } from "./server-addresses.ts";
 import type { Contacts } from "./server-contacts.ts";
-import { signOfLife } from "./sign-of-life.ts";
+import { signOfLife } from "./server-liveness.ts";
 import { mayActUnattended, type Unattended } from "./unattended.ts";
 import type { Proposal, WatchContext, WatchEvent, WatchRequest } from "./watch-request.ts";
 

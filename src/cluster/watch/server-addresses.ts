@@ -1,6 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { type Context, clockOf } from "../../system/context.ts";
-import type { ListeningAddress } from "./sign-of-life.ts";
+import type { ListeningAddress } from "./server-liveness.ts";
 
 interface ServerAnswer<Data> {
   readonly server: { readonly name: string };

@@ -27,7 +27,7 @@ import {
   type WatchSummary,
 } from "./watch-request.ts";
 import { WatchedBackups } from "./watched-backups.ts";
-import { type WatchedThing, watchedChanges, watchedThings } from "./watched-things.ts";
+import { type WatchedThing, watchedChanges, watchedThings } from "./watched-states.ts";
 
 /** The pause before a lost connection is tried again, in ms. */
 const retryMs = 2_000;

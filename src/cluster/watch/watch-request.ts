@@ -7,7 +7,7 @@ import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Unattended } from "./unattended.ts";
-import type { WatchedChange } from "./watched-things.ts";
+import type { WatchedChange } from "./watched-states.ts";
 
 /** What to watch, and what the watch may do. Durations are in ms. */
 export interface WatchRequest {

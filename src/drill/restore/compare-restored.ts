@@ -4,7 +4,7 @@ import type { Context } from "../../system/context.ts";
 import { notCompared, readStreamContent, unreadable } from "../read-stream.ts";
 import { outlinerFor } from "./drill-route.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
-import { comparedUpTo, evaluateRestored } from "./judge-restored.ts";
+import { comparedUpTo, evaluateRestored } from "./evaluate-restored.ts";
 
 /** Compares a restored stream with the repository. Throws CANCELLED. */
 export async function compareRestored(

@@ -11,7 +11,7 @@ import { lastDrills } from "../../maintenance/overview/last-drills.ts";
 import type { DrilledStream, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { drillRestore } from "./drill-restore.ts";
-import { checkDrillSpace, findDrillSpace } from "./drill-room.ts";
+import { checkDrillSpace, findDrillSpace } from "./drill-space.ts";
 import { MessageAges } from "./message-ages.ts";
 
 const { signal } = new AbortController();

@@ -24,7 +24,7 @@ import { stopwatch } from "../../system/stopwatch.ts";
 import { type FoundServer, findBundledServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
-import { type DrillRoom, findDrillSpace } from "./drill-room.ts";
+import { type DrillRoom, findDrillSpace } from "./drill-space.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
 import { type DrillPlan, newestServer } from "./plan-drill.ts";
 import { planRounds } from "./plan-rounds.ts";

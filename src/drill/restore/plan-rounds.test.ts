@@ -5,7 +5,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { planSiteDrill } from "../site/plan-site-drill.ts";
-import type { DrillRoom } from "./drill-room.ts";
+import type { DrillRoom } from "./drill-space.ts";
 import { partialDrill } from "./partial-drill.ts";
 import { planRounds } from "./plan-rounds.ts";
 import type { PlannedStream } from "./planned-stream.ts";

@@ -1,6 +1,6 @@
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { checkDrillSpace, type DrillRoom, fitsInto } from "./drill-room.ts";
+import { checkDrillSpace, type DrillRoom, fitsInto } from "./drill-space.ts";
 import { buildDrillPlan, type DrillPlan } from "./plan-drill.ts";
 import { isInMemory, type PlannedStream } from "./planned-stream.ts";
 import { restoredSize } from "./stream-size.ts";

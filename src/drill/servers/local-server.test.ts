@@ -248,7 +248,7 @@ describe("LocalServer", () => {
     it(`ends with the process that started it, and removes its directory: ${signal}`, async () => {
       const scratch = await mkdtemp(join(tmpdir(), "relight-test-guard-"));
       try {
-        const script = join(scratch, "holder.ts");
+        const script = join(scratch, "name-holder.ts");
         const local = new URL("./local-server.ts", import.meta.url).href;
         await writeFile(
           script,

@@ -6,7 +6,7 @@ import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { configuredOrigins } from "../../restore/plan/copying-rules.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
 import { OriginFinder } from "../../restore/target/find-origins.ts";
-import { checkDrillSpace, type DrillRoom } from "../restore/drill-room.ts";
+import { checkDrillSpace, type DrillRoom } from "../restore/drill-space.ts";
 import { buildDrillPlan, bytesOf, type DrillPlan } from "../restore/plan-drill.ts";
 import { isInMemory, type PlannedStream, plannedStream } from "../restore/planned-stream.ts";
 import { spaceNeeded } from "../restore/space-needed.ts";

@@ -12,13 +12,13 @@ import { isAccountKey } from "./account-key.ts";
 import { AccountNames } from "./account-names.ts";
 import { explainRefusal } from "./explain-refusal.ts";
 import { logIn, logInAsSystem } from "./log-in.ts";
+import { LoginMethods, type WayOptions } from "./login-methods.ts";
 import type { Logins } from "./logins.ts";
 import { readJwt } from "./read-jwts.ts";
 import { isWholeSurvey, type SiteSurvey, splitIdentity, streamsOfSite } from "./site.ts";
 import { surveySite } from "./survey-site.ts";
 import type { SystemLink } from "./system-requests.ts";
 import { accountByJwt, accountSeenBySystem, requireSameServers } from "./system-witness.ts";
-import { LoginMethods, type WayOptions } from "./ways-in.ts";
 import { withSystemAccount } from "./with-system-account.ts";
 
 export interface SiteAccessOptions extends WayOptions, Pick<Logins, "told"> {

@@ -1,7 +1,7 @@
 import { createInbox, type Msg, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { IdleTimer } from "../idle-timer.ts";
 import { permissionDenied } from "../permission-denied.ts";
-import { IdleTimer } from "../silence.ts";
 import { transferMs } from "../slow-link.ts";
 import { onRefusedPublish } from "../wire/wire.ts";
 import { messagesInBudget, withinBudget } from "./answer-budget.ts";

@@ -13,7 +13,7 @@ import { isAccountKey } from "../accounts/account-key.ts";
 import { AccountNames } from "../accounts/account-names.ts";
 import { issueUser } from "../accounts/issue-user.ts";
 import { isSignedByOperator } from "../accounts/jwt-signers.ts";
-import { LoginMethods } from "../accounts/ways-in.ts";
+import { LoginMethods } from "../accounts/login-methods.ts";
 import { encodedKey } from "./native-key.ts";
 import { idOfKey } from "./post-quantum.ts";
 import { resolveConnectionSettings } from "./resolve-connection-settings.ts";

@@ -1,4 +1,4 @@
-import { defaultCompareWithinMs } from "../../backup/repository/due-slice.ts";
+import { defaultCompareWithinMs } from "../../backup/repository/comparison-slice.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";

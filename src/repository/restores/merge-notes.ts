@@ -1,6 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";

@@ -20,7 +20,7 @@ import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
-import { fetchLeaderInfo } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { type Accident, inTimeOrder, isLaterLimit, toldAccident } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";

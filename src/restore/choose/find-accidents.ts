@@ -31,7 +31,7 @@ import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts
 import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
-import { fetchLeaderInfo } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { accident, type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
 import { accidentSinceBackup } from "./accident-since-backup.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";

@@ -14,7 +14,7 @@ import {
   sessionMaxPayload,
   toQueueState,
 } from "../merge/queue-evidence.ts";
-import { reportedConsumers } from "../swap/find-led.ts";
+import { reportedConsumers } from "../swap/leader-info.ts";
 import { accident, type FoundAccident } from "./accident.ts";
 import { lookAtLive } from "./accident-since-backup.ts";
 import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";

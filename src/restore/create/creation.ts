@@ -1,9 +1,9 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { pause } from "../../system/until.ts";

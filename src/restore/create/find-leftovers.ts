@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { askReplicas } from "../../jetstream/unused-name.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob } from "../job/restore-job.ts";

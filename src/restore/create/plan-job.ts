@@ -7,7 +7,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import type { StreamJournal } from "../journal/stream-journal.ts";
 import { withStreamUsage } from "../plan/account-limits.ts";
-import { type Elsewhere, withCopiesElsewhere } from "../plan/elsewhere.ts";
+import { type Elsewhere, withCopiesElsewhere } from "../plan/external-copies.ts";
 import { liveCopies } from "../plan/live-copies.ts";
 import { withLiveContent } from "../plan/observe-live.ts";
 import { restoreName } from "../plan/plan-config.ts";

@@ -1,6 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { restoredInstead } from "../journal/pending/restored-instead.ts";
@@ -8,19 +8,19 @@ import { placeFields, placeText, type SavedStream } from "../journal/safety/save
 import { withContentNow, withCopiesNow } from "../plan/observe-live.ts";
 import { closed, type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
+import { roomForSwap } from "../plan/required-space.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { roomForSwap } from "../plan/room-needed.ts";
 import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
 import { type ExecutedRestore, replicaNotes, restartNotes } from "../send/execute-restore.ts";
 import { overtakenNotes } from "../send/publish/recreate-consumers.ts";
 import type { RestoredOrigins } from "../send/restored-origins.ts";
 import { mayBeClosed } from "../swap/closed-config.ts";
 import { requireRestorable, requireWayBack } from "../swap/may-restore.ts";
-import { verifyCapacity } from "../swap/prove-room.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Sending, SwapContent, SwapOrder, TakenStream } from "../swap/swap-order.ts";
+import { verifyCapacity } from "../swap/verify-capacity.ts";
 
 export interface ReplaceJob extends SwapJob {
   readonly origins: RestoredOrigins;

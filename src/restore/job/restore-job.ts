@@ -18,7 +18,7 @@ import { Connections } from "../send/connections.ts";
 import { withStoppedStreams } from "../send/full-disk.ts";
 import { type CopyPatience, checkExternalMirrors } from "./around/check-copies.ts";
 import { checkSendersSince } from "./around/check-sender.ts";
-import { checkDependents, type Dependents, recordDependents } from "./around/surroundings.ts";
+import { checkDependents, type Dependents, recordDependents } from "./around/dependents.ts";
 import { JobMeter } from "./job-meter.ts";
 import type { EndedStream, LossReview } from "./loss-review.ts";
 import { type LoggedStream, RestoreLog } from "./restore-log.ts";

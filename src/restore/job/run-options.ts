@@ -7,7 +7,7 @@ import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import type { SafetyPlace, SafetyPlaceOptions } from "../journal/safety/safety-place.ts";
 import type { StreamJournal } from "../journal/stream-journal.ts";
 import type { Choices } from "../plan/choices.ts";
-import type { Elsewhere } from "../plan/elsewhere.ts";
+import type { Elsewhere } from "../plan/external-copies.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { Addresses } from "../plan/stream-address.ts";
 import type { SendOptions } from "../send/send-archive.ts";

@@ -1,11 +1,11 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { holderOf, isUnfilled } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
-import { askedOn, evaluateStream, expectEnds } from "../../source/judge-stream.ts";
+import { askedOn, evaluateStream, expectEnds } from "../../source/evaluate-stream.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { pause } from "../../system/until.ts";

@@ -13,9 +13,9 @@ import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
+import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
 import { type Comparison, countMissing } from "./count-missing.ts";
 import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
-import { classifyLoss, givenUpByTime } from "./judge-loss.ts";
 import { leftHistory, lossOfHistory, startOf, withHistory } from "./left-history.ts";
 import { type JudgedLoss, type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
 

@@ -11,7 +11,7 @@ import type { EndedStream } from "../job/loss-review.ts";
 import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accident.ts";
 import { entryWord } from "../plan/keys-plan.ts";
 import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
-import type { LossVerdict } from "./judge-loss.ts";
+import type { LossVerdict } from "./classify-loss.ts";
 
 export type Missing = Pick<DataInBackup, "count" | "unit">;
 

@@ -1,10 +1,10 @@
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { EventContext } from "../../system/context.ts";
 import { checkSendersSince } from "../job/around/check-sender.ts";

@@ -8,8 +8,8 @@ import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { asideStage } from "../../jetstream/set-aside-config.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 
 /** A cancellation is not tried again, so these failures take no time. */

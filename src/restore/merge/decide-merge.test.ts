@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import fc from "fast-check";
 import { isLong } from "../../../test/support/tested-versions.ts";
-import { setAside } from "../../jetstream/aside.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
+import { setAside } from "../../jetstream/set-aside-config.ts";
 import { decideMerge, type MergeDecision, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
 
 const heldAs = (stage?: "blocked" | "restored"): MergeSituation["holder"] => {

@@ -1,4 +1,4 @@
-import type { Holder } from "../../jetstream/holder.ts";
+import type { Holder } from "../../jetstream/name-holder.ts";
 
 /** All that decides what a merge does to one stream. */
 export interface MergeSituation {

@@ -16,7 +16,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
 import { searchedStream } from "../../source/merge/merge-histories.ts";
 import { currentDate } from "../../system/context.ts";
-import { reportedConsumers } from "../swap/find-led.ts";
+import { reportedConsumers } from "../swap/leader-info.ts";
 
 export interface LiveHistory extends History {
   readonly info: StreamInfo;

@@ -10,7 +10,7 @@ import { widens } from "../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { asideStage } from "../../jetstream/set-aside-config.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
 

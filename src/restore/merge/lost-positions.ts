@@ -3,15 +3,15 @@ import type { ConsumerState } from "../../formats/filestore/consumer-state.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isHeld } from "../../jetstream/held-consumer.ts";
-import { holderOf } from "../../jetstream/holder.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
 import type { Fault, Findings } from "../plan/fault.ts";
 import { awaitReplicas } from "../send/scale-up.ts";
-import { reportedConsumers } from "../swap/find-led.ts";
+import { reportedConsumers } from "../swap/leader-info.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 /**

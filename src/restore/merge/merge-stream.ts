@@ -10,7 +10,7 @@ import { Swap } from "../swap/swap.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
-import { hasCapacityLimits } from "./append/live-room.ts";
+import { hasCapacityLimits } from "./append/live-capacity.ts";
 import { lostPosition } from "./lost-positions.ts";
 import { MergedContent } from "./merged-content.ts";
 import { awaySince, type PlannedMerge } from "./planned-merge.ts";

@@ -14,7 +14,7 @@ import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../p
 import { archiveContentBytes, asTight } from "../plan/share-quota.ts";
 import { withWorkers } from "../plan/workers-in-use.ts";
 import { planAppend } from "./append/plan-append.ts";
-import { appendCaseOf, chooseMergeMethod } from "./choose-way.ts";
+import { appendCaseOf, chooseMergeMethod } from "./choose-merge-method.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, purgedUnseen, spanOf, summaryOf } from "./merge-summary.ts";

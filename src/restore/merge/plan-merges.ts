@@ -6,7 +6,7 @@ import type { Ground, RestoreJob, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
 import { withAddresses } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { fetchLeaderInfo } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { executeKeys, impossibleKeys, keysRefusal, keysShortfall } from "./keys/execute-keys.ts";
 import { subjectsOfKeys } from "./keys/prepare-keys.ts";

@@ -1,4 +1,4 @@
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";

@@ -5,7 +5,7 @@ import { type History, openHistory } from "../../source/merge/history.ts";
 import { findMerge, type Merge } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
-import { reportedConsumers } from "../swap/find-led.ts";
+import { reportedConsumers } from "../swap/leader-info.ts";
 import type { ConsumerCounters, QueueState } from "./counter-rule.ts";
 import type { LiveHistory } from "./live-history.ts";
 import { checkCounters, liveQueueState, provesPurge, sessionMaxPayload, toQueueState } from "./queue-evidence.ts";

@@ -8,7 +8,7 @@ import { firstFrom, type History, openHistory } from "../../source/merge/history
 import { selected } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { ignoreUnlessCancelled, type LiveCopy } from "../plan/live-copies.ts";
-import { fetchLeaderInfo } from "../swap/find-led.ts";
+import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { liveHistory } from "./live-history.ts";
 
 /** The streams that copy a stream which is merged, and those that it copies. */

@@ -6,7 +6,7 @@ import { liveContent } from "./live-content.ts";
 import { copiesNow, ignoreUnlessCancelled } from "./live-copies.ts";
 import { isOrdered } from "./plan-consumers.ts";
 import { type PreparedRestore, withContent } from "./prepare-restore.ts";
-import { roomWarnings } from "./room-needed.ts";
+import { roomWarnings } from "./required-space.ts";
 import { workerWarnings } from "./workers-in-use.ts";
 
 /** Plans a replacement again with what the live stream holds, and with who reads it. Throws CANCELLED. */

@@ -3,7 +3,7 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";

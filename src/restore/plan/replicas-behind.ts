@@ -1,7 +1,7 @@
 import type { ClusterInfo, ConsumerInfo, ReplicaInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { isReplicaCaughtUp } from "../../jetstream/keeps-up.ts";
-import { retryUntilFound } from "../../jetstream/once-known.ts";
+import { isReplicaCaughtUp } from "../../jetstream/replica-lag.ts";
+import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { pause, until } from "../../system/until.ts";

@@ -2,7 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { holderOf, isUnfilled, leftoversOf } from "../../jetstream/holder.ts";
+import { holderOf, isUnfilled, leftoversOf } from "../../jetstream/name-holder.ts";
 import { leftoverText, type RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
 import { countText, timeText } from "../../text/text.ts";

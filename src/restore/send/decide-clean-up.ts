@@ -1,6 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 
 /** By this host's clock; ms since 1970. */

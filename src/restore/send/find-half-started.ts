@@ -1,7 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
 import { type Patience, until } from "../../system/until.ts";

@@ -5,7 +5,7 @@ import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { type ErrorCode, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { setAside, withCreationMark } from "../../jetstream/aside.ts";
+import { setAside, withCreationMark } from "../../jetstream/set-aside-config.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { isStub, removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";

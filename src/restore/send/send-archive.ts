@@ -1,6 +1,6 @@
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { isWireNear } from "../../jetstream/is-near.ts";
 import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
+import { isWireNear } from "../../jetstream/server-proximity.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
 import type { Context } from "../../system/context.ts";

@@ -4,7 +4,7 @@ import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts
 import { timeText } from "../../text/text.ts";
 import { unlimitedAccount } from "../plan/account-limits.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
-import type { Host } from "./plan-room.ts";
+import type { Host } from "./plan-capacity.ts";
 
 /** Source: github.com/nats-io/jwt `account_claims.go`. A field that is left out is 0. */
 interface JwtLimits {

@@ -1,14 +1,14 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
-import type { Elsewhere } from "../plan/elsewhere.ts";
+import type { Elsewhere } from "../plan/external-copies.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
+import { saveAndDeleteCopy } from "../swap/save-and-delete.ts";
 import { safetyInRepository } from "../swap/swap-safety.ts";
-import { saveAndDeleteCopy } from "../swap/take-away.ts";
 import { type ExternalCopy, readExternalCopies } from "../target/read-external-copies.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { Link, SiteStream } from "./site-streams.ts";

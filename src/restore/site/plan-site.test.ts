@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { OriginFinder } from "../target/find-origins.ts";
-import { type Host, planCapacity } from "./plan-room.ts";
+import { type Host, planCapacity } from "./plan-capacity.ts";
 import { planSiteSteps } from "./plan-steps.ts";
 
 describe("the origin of a copy", () => {

@@ -12,7 +12,7 @@ import { loweredLimits } from "./lowered-limits.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { withOtherOrigins } from "./other-origins.ts";
 import { planAccounts } from "./plan-accounts.ts";
-import { planCapacity, readHosts } from "./plan-room.ts";
+import { planCapacity, readHosts } from "./plan-capacity.ts";
 import { planSiteSteps } from "./plan-steps.ts";
 import { type PlannedWithDemand, planStreams, refusalOf } from "./plan-streams.ts";
 import { Resolvers } from "./resolvers.ts";

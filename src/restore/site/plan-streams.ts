@@ -22,7 +22,7 @@ import { temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { connectedCluster } from "../target/observe-targets.ts";
 import { resolveTarget } from "../target/resolve-target.ts";
 import { accountWith, whyClosed, withHosts } from "./account-target.ts";
-import type { Demand } from "./plan-room.ts";
+import type { Demand } from "./plan-capacity.ts";
 import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
 import { mayPass } from "./site-run.ts";

@@ -13,7 +13,7 @@ import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { statesToMerge } from "../choose/choose-backups.ts";
 import { chooseStarts, findCopies } from "../choose/choose-starts.ts";
-import { withFirst } from "../job/with-first.ts";
+import { withFirst } from "../job/priority-streams.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type ProgressEvent, withTimes } from "../restore-sources.ts";
 import { chooseSite, type SiteFacts, shareSite } from "./choose-site-backup.ts";

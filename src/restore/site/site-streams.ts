@@ -1,6 +1,6 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";

@@ -1,13 +1,13 @@
 import { headers } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { setAside, withoutAside } from "../../jetstream/aside.ts";
-import { retryUntilFound } from "../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { setAside, withoutAside } from "../../jetstream/set-aside-config.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { isBlockable } from "./closed-config.ts";
-import { fetchLeaderInfo } from "./find-led.ts";
+import { fetchLeaderInfo } from "./leader-info.ts";
 import { stillChanging } from "./swap-errors.ts";
 
 /** How long the messages that were on their way may take to be stored. */

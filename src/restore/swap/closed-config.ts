@@ -1,6 +1,6 @@
 import type { AccountInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { setAside } from "../../jetstream/aside.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { setAside } from "../../jetstream/set-aside-config.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "../plan/account-limits.ts";
 

@@ -1,9 +1,9 @@
 import { ignoring, isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf, isUnopened } from "../../jetstream/holder.ts";
-import { isLeaderResponse } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isLeaderResponse } from "../../jetstream/leader-response.ts";
+import { holderOf, isUnopened } from "../../jetstream/name-holder.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Answer, askReplicas, isMissing } from "../../jetstream/unused-name.ts";
 import { type Context, clockOf } from "../../system/context.ts";

@@ -4,7 +4,7 @@ import { Flag } from "../../hints/flag.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
+import { holderOf, isUnfilled } from "../../jetstream/name-holder.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";

@@ -1,5 +1,5 @@
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import { holderOf } from "../../jetstream/holder.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";

@@ -33,7 +33,7 @@ import {
   thresholdLimit,
   withWorkers,
 } from "../plan/workers-in-use.ts";
-import { areBack, classifyWorkers, isAwaited, type SeenWorkers } from "./judge-workers.ts";
+import { areBack, classifyWorkers, isAwaited, type SeenWorkers } from "./classify-workers.ts";
 import { keptMs } from "./keep-at-origins.ts";
 
 const concurrency = 16;

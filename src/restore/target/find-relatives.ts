@@ -14,7 +14,7 @@ import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { configuredOrigins } from "../plan/copying-rules.ts";
-import type { Elsewhere } from "../plan/elsewhere.ts";
+import type { Elsewhere } from "../plan/external-copies.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import type { PossibleOrigin } from "./earlier-origins.ts";
 import { OriginFinder } from "./find-origins.ts";

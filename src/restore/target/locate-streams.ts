@@ -5,7 +5,7 @@ import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entri
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import type { Elsewhere } from "../plan/elsewhere.ts";
+import type { Elsewhere } from "../plan/external-copies.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { ResolvedTarget } from "../plan/stream-address.ts";
 import { findEarlierOrigins, type PossibleOrigin } from "./earlier-origins.ts";

@@ -10,7 +10,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { onlySequences } from "../../repository/snapshots/segment-reader.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { borrowKernels, drain } from "../read-edited.ts";
-import type { GoBackReason } from "./why-go-back.ts";
+import type { GoBackReason } from "./rewind-reason.ts";
 
 /** A source whose sequences are known. */
 export interface History {

@@ -13,7 +13,7 @@ import { systemClock } from "../../system/clock.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alignment } from "./align.ts";
 import type { ConsumerOrder, ConsumerPast, History } from "./history.ts";
-import { findRewindReason } from "./why-go-back.ts";
+import { findRewindReason } from "./rewind-reason.ts";
 
 /** What a merge means for one consumer. */
 export interface MergedConsumer extends ConsumerOrder {

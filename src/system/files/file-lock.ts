@@ -6,7 +6,7 @@ import type { Context } from "../context.ts";
 import { isAlive, ownProcess } from "../process-mark.ts";
 import { until } from "../until.ts";
 import { fileSystemError } from "./file-system-error.ts";
-import { hasDied, removeSign, showLife } from "./life-sign.ts";
+import { hasDied, removeSign, showLife } from "./liveness.ts";
 import { makeDirectory } from "./make-directory.ts";
 import { placeNewFile } from "./place-new-file.ts";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { partialName, removeDeadLeftovers } from "./dead-leftovers.ts";
 import { fileSystemFailure } from "./file-system-error.ts";
-import { hasDied, showLife } from "./life-sign.ts";
+import { hasDied, showLife } from "./liveness.ts";
 
 const base = "scratch";
 const owner = ".owner";

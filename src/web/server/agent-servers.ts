@@ -1,5 +1,5 @@
+import { accountSettings, agentSiteArgs } from "../../agent/agent-hint-args.ts";
 import { agentLogins, configuredSystemLogin, userOf } from "../../agent/agent-logins.ts";
-import { accountSettings, agentSiteArgs } from "../../agent/agent-whereabouts.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { openCluster } from "../../cluster/apply/open-cluster.ts";

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
 import type { AccessSettings } from "./access/access-settings.ts";
-import { Authenticator } from "./access/door.ts";
+import { Authenticator } from "./access/auth.ts";
 import type { PageLog } from "./access/watched-files.ts";
 import type { ErrorDocument, SessionDocument } from "./api.ts";
 import { EventHub } from "./http/event-hub.ts";

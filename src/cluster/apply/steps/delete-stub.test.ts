@@ -15,7 +15,7 @@ import {
 import { StoryServer } from "../../../../test/support/story-server.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
 import { RelightError } from "../../../errors.ts";
-import { noteBegun } from "../../plan/note-done.ts";
+import { noteBegun } from "../../plan/record-step.ts";
 import { viewOf } from "../../plan/view.ts";
 import { deleteStub } from "./delete-stub.ts";
 import type { StepContext } from "./step-context.ts";

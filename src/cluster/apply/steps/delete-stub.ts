@@ -1,9 +1,9 @@
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import { withoutAside } from "../../../jetstream/aside.ts";
-import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
+import { holderOf, isUnopened } from "../../../jetstream/name-holder.ts";
+import { withoutAside } from "../../../jetstream/set-aside-config.ts";
 import { keepAtOrigins } from "../../../restore/swap/keep-at-origins.ts";
-import { saveAndDeleteStream } from "../../../restore/swap/take-away.ts";
+import { saveAndDeleteStream } from "../../../restore/swap/save-and-delete.ts";
 import { isLossAllowed } from "../../plan/coverage.ts";
 import { isDamagedMirror } from "../../plan/damaged-mirrors.ts";
 import { isDiscard } from "../../plan/discard-stream.ts";

@@ -1,7 +1,7 @@
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { ClusterInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
-import { isLeaderResponse } from "../../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import { isLeaderResponse } from "../../../jetstream/leader-response.ts";
 import { clockOf } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
 import { stepLabel } from "../../plan/step-label.ts";

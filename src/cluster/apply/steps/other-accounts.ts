@@ -1,6 +1,6 @@
 import type { StreamSource } from "../../../jetstream/api-types.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
-import type { Elsewhere } from "../../../restore/plan/elsewhere.ts";
+import type { Elsewhere } from "../../../restore/plan/external-copies.ts";
 import { type ExternalCopy, readExternalCopies } from "../../../restore/target/read-external-copies.ts";
 import { originStreamKeys } from "../../plan/view.ts";
 import { type StepContext, stepStreamKey, streamOf } from "./step-context.ts";

@@ -2,7 +2,7 @@ import { readBackup } from "../../../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../../../errors.ts";
 import type { ArchiveFacts } from "../../../formats/directory/archive-facts.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import { withoutAside } from "../../../jetstream/aside.ts";
+import { withoutAside } from "../../../jetstream/set-aside-config.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { RestoredState } from "../../../repository/restores/restore-records.ts";
 import { inDirectories } from "../../../restore/journal/safety/in-directories.ts";

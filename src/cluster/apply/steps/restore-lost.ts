@@ -1,7 +1,7 @@
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
-import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
+import { withoutAside } from "../../../jetstream/set-aside-config.ts";
 import { watchOf } from "../../../restore/job/await-workers.ts";
 import type { SharedByCalls } from "../../../restore/job/run-options.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
@@ -24,7 +24,7 @@ import { currentDate } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
 import { countText, formatBytes } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
-import { withMerged } from "../../plan/note-done.ts";
+import { withMerged } from "../../plan/record-step.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
 import { skippedText } from "../../state/loss-text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";

@@ -7,7 +7,7 @@ import { createStream, purgeStream } from "../../../../test/support/stream-setup
 import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import { versionRules } from "../../../jetstream/version-rules.ts";
 import { scaleUpStep } from "../../plan/plan-scale-ups.ts";
-import { executeStep } from "./carry-out.ts";
+import { executeStep } from "./execute-step.ts";
 import type { StepContext } from "./step-context.ts";
 
 // Adding replicas stops copies mostly on a busy machine, so the requests are checked too.

@@ -2,7 +2,7 @@ import { asRelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { sourcePositions } from "../../../jetstream/copies/source-positions.ts";
-import { retryUntilFound } from "../../../jetstream/once-known.ts";
+import { retryUntilFound } from "../../../jetstream/retry-until-found.ts";
 import { awaitQuorum, mergeWait, replicasBehind } from "../../../restore/plan/replicas-behind.ts";
 import { accountOf, type CarriedOut, type StepContext, sendStepRequest, stepStreamKey } from "./step-context.ts";
 

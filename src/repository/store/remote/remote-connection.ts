@@ -2,8 +2,8 @@ import { isRelightError } from "../../../errors.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
 import type { RetryOptions } from "../store-kind.ts";
+import { AdaptiveTimeout } from "./adaptive-timeout.ts";
 import { Backoff, defaultRetryTimeoutMs } from "./backoff.ts";
-import { AdaptiveTimeout } from "./patience.ts";
 import { type Reason, RemoteFailure, type RemoteService } from "./remote-service.ts";
 import { type Attempt, type Transfer, WatchedAttempt } from "./watched-attempt.ts";
 

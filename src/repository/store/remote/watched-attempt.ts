@@ -1,6 +1,6 @@
 import type { Clock } from "../../../system/clock.ts";
 import type { Pace } from "../store.ts";
-import type { AdaptiveTimeout } from "./patience.ts";
+import type { AdaptiveTimeout } from "./adaptive-timeout.ts";
 import { RemoteFailure, type RemoteService } from "./remote-service.ts";
 
 export interface Attempt {

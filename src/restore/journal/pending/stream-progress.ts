@@ -1,8 +1,8 @@
 import { isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import { holderOf } from "../../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
-import { askedOn, evaluateStream, expectEnds, type StreamEnds } from "../../../source/judge-stream.ts";
+import { holderOf } from "../../../jetstream/name-holder.ts";
+import { askedOn, evaluateStream, expectEnds, type StreamEnds } from "../../../source/evaluate-stream.ts";
 import type { LastMessage, OriginalStream, PendingRestore } from "./pending-restore.ts";
 
 export type StreamProgress = "stands" | "missing" | "half-made";

@@ -15,7 +15,7 @@ import type { Context } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
 import { limitsFor } from "../../plan/account-limits.ts";
 import { rawHeaders } from "../../send/publish/message-publisher.ts";
-import { fetchLeaderInfo } from "../../swap/find-led.ts";
+import { fetchLeaderInfo } from "../../swap/leader-info.ts";
 import type { Original } from "./appended-message.ts";
 
 /**

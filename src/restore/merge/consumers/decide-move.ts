@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
-import { findRewindReason, type GoBackReason } from "../../../source/merge/why-go-back.ts";
+import { findRewindReason, type GoBackReason } from "../../../source/merge/rewind-reason.ts";
 
 /** One consumer that has had the name. It has acknowledged its messages after `after`, up to `position`. */
 export interface Tenure {

@@ -9,8 +9,8 @@ import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts
 import type { ConsumerStart, FormerConsumer } from "../../../repository/snapshots/stream-record.ts";
 import { firstSince, type History } from "../../../source/merge/history.ts";
 import { searchedStream, selected } from "../../../source/merge/merge-histories.ts";
+import type { GoBackReason } from "../../../source/merge/rewind-reason.ts";
 import type { Shifts } from "../../../source/merge/shifts.ts";
-import type { GoBackReason } from "../../../source/merge/why-go-back.ts";
 import type { ConsumerUndo } from "../../plan/choices.ts";
 import { canBeReset } from "../../send/publish/recreate-consumers.ts";
 import {

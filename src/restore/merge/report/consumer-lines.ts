@@ -1,6 +1,6 @@
 import { Flag } from "../../../hints/flag.ts";
 import type { MergedConsumer } from "../../../source/merge/merge-consumers.ts";
-import { type GoBackReason, maxPending } from "../../../source/merge/why-go-back.ts";
+import { type GoBackReason, maxPending } from "../../../source/merge/rewind-reason.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 
 /** So many consumers get lines of their own. */

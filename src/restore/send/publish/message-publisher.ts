@@ -1,7 +1,7 @@
 import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../../errors.ts";
+import { IdleTimer } from "../../../jetstream/idle-timer.ts";
 import { parseAck, permissionDenied, refusedSubject } from "../../../jetstream/permission-denied.ts";
-import { IdleTimer } from "../../../jetstream/silence.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { type Context, clockOf, uncancelled } from "../../../system/context.ts";

@@ -4,8 +4,8 @@ import { it } from "node:test";
 import { type Clock, systemClock } from "../../../system/clock.ts";
 import { dayMs } from "../../../time/duration.ts";
 import { readAccess } from "./access-settings.ts";
+import { Authenticator } from "./auth.ts";
 import { certificateWarning } from "./certificate-expiry.ts";
-import { Authenticator } from "./door.ts";
 
 const pemPath = (name: string): string => join(import.meta.dirname, "../../../../testdata/tls", `${name}.pem`);
 const access = await readAccess({ certificate: pemPath("server"), certificateKey: pemPath("server-key") });

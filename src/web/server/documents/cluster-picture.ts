@@ -2,7 +2,7 @@ import { clusterStatus, vanishedStreams } from "../../../cluster/diagnose/cluste
 import { type ClusterState, streamIn } from "../../../cluster/state/cluster-state.ts";
 import { knownOr } from "../../../cluster/state/known.ts";
 import { findStream, type Ledger } from "../../../cluster/state/ledger.ts";
-import { byLight, type Light } from "../../../cluster/state/light.ts";
+import { byLight, type Light } from "../../../cluster/state/status-light.ts";
 import type { ClusterPicture, PageState, ReplicaRow } from "../api.ts";
 
 const lights: Readonly<Record<Light, PageState>> = { green: "safe", yellow: "late", red: "wrong", unknown: "late" };

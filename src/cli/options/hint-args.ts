@@ -1,0 +1,49 @@
+import type { Command } from "commander";
+import type { RepairFlags } from "../../cluster/verify/repair-steps.ts";
+import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../hints/suggested-commands.ts";
+import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
+import { clusterCommandArgs } from "./cluster-args.ts";
+import { withoutConfigured } from "./configured-options.ts";
+import { accountFlags, connectionFlags, systemFlags } from "./connection-options.ts";
+import type { RepositoryFlags } from "./repository-options.ts";
+import { siteFlags, usesSite } from "./site-options.ts";
+
+/** The flags that a command was typed with. What comes from the environment or the agent's file is there for the next command too. */
+export function whereaboutsOf(command: Command): Whereabouts {
+  const typed = withoutConfigured(command, command.opts<RepositoryFlags>());
+  const { repository, passwordFile, passwordCommand, identity } = typed;
+  const { user, ...flags } = withoutConfigured(command, connectionFlags(command));
+  const hasPassword = Boolean(process.env.NATS_PASSWORD) && flags.password === undefined;
+  return {
+    repository: [
+      ...(repository ? ["-r", repository] : []),
+      ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
+    ],
+    file: command.optsWithGlobals<{ agentConfig?: string }>().agentConfig,
+    cluster: clusterCommandArgs(command),
+    site: usesSite(command) ? siteWords(command) : [],
+    siteName: typeof typed.site === "string" ? typed.site : undefined,
+    toSiteName: typed.toSite,
+    asOf: typed.asOf?.toISOString(),
+    connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
+  };
+}
+
+/** For a cluster command. If it has the users of further accounts, its own connection may lead to the wrong one. */
+export function whereaboutsOfAccounts(command: Command): Whereabouts {
+  const hasOthers = optionWords(withoutConfigured(command, { ...accountFlags(command) })).length > 0;
+  return { ...whereaboutsOf(command), ...(hasOthers && { site: siteWords(command) }) };
+}
+
+/** The flags of `cluster verify` that the steps of a repair repeat. */
+export function repairFlagsOf(command: Command): RepairFlags {
+  const { connection, file, cluster } = whereaboutsOf(command);
+  const account = [...optionWords({ agentConfig: file }), ...connection];
+  const system = optionWords(withoutConfigured(command, { ...systemFlags(command) }));
+  return { account, system, cluster: cluster?.verify ?? [] };
+}
+
+function siteWords(command: Command): readonly string[] {
+  const given = { ...siteFlags(command), ...systemFlags(command), ...accountFlags(command) };
+  return optionWords(withoutConfigured(command, given));
+}

@@ -1,0 +1,100 @@
+import { ignoring } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { mayGetMessages } from "../../jetstream/link-limit.ts";
+import { holderOf, isUnopened } from "../../jetstream/name-holder.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
+import { findOrFree } from "./contested-name.ts";
+import { fetchLeaderInfo } from "./leader-info.ts";
+import type { LiveStream } from "./next-step.ts";
+import { toStreamMark } from "./stream-mark.ts";
+import { allOf, findPlannedFact, hasDeleted, savedStreams, since } from "./swap-facts.ts";
+import type { ServerFact } from "./swap-job.ts";
+
+/** An answer that took longer may be from before a sleep of this process. */
+const freshMs = 250;
+
+/**
+ * The stream as its leader has it now, or undefined if the name is free. After a failure it deletes a name that has no
+ * stream. With `isSending` the name stays, because the running restore has reserved it. Throws what `fetchLeaderInfo` throws.
+ */
+export function findFresh(
+  context: Context,
+  session: Session,
+  facts: readonly ServerFact[],
+  isSending: boolean,
+): Promise<StreamInfo | undefined> {
+  const ask = (): Promise<StreamInfo | undefined> => askFresh(context, session, facts, isSending);
+  // Even the meta leader may lag behind, and not know a new stream yet.
+  const isNew = allOf(since(facts, "planned", "deleting"), "restored").length > 0;
+  return isNew && session.api.topology !== "standalone" ? until(context, timings.assignment, ask) : ask();
+}
+
+async function askFresh(
+  context: Context,
+  session: Session,
+  facts: readonly ServerFact[],
+  isSending: boolean,
+): Promise<StreamInfo | undefined> {
+  const { api } = session;
+  const { name } = findPlannedFact(facts).order.entry.config;
+  const clock = clockOf(context);
+  const isGone = hasDeleted(facts) || !findPlannedFact(facts).live;
+  const hasFailed = allOf(facts, "setback").length > 0 || findPlannedFact(facts).work === "create";
+  const isContested = isGone && hasFailed && !isSending && api.connection.info?.cluster !== undefined;
+  // On a slow link every answer is late, so one counts that is about as quick as the one before.
+  for (let allowedMs = freshMs; ; ) {
+    const began = clock.now();
+    const info = isContested ? await findOrFree(context, api, name) : await fetchLeaderInfo(session, name, context);
+    const tookMs = clock.now() - began;
+    if (tookMs <= allowedMs) return info;
+    allowedMs = 2 * tookMs;
+  }
+}
+
+/**
+ * What a creation knows without a look, which would slow down the restore of thousands of streams. At first it need not
+ * know more, because a server refuses a name that is taken. And a stream that was restored open needs nothing more. Pure.
+ */
+export function knownWithoutLook(facts: readonly ServerFact[]): { readonly info: StreamInfo | undefined } | undefined {
+  const { work, isContinued } = findPlannedFact(facts);
+  const last = facts.at(-1);
+  if (work !== "create") return undefined;
+  if (last?.kind === "planned" && !isContinued) return { info: undefined };
+  return last?.kind === "restored" && !holderOf(last.done.info).stage ? last.done : undefined;
+}
+
+/** Says what the swap needs to know of a stream. */
+export async function liveStream(
+  { api }: Session,
+  facts: readonly ServerFact[],
+  info: StreamInfo,
+): Promise<LiveStream> {
+  const { order } = findPlannedFact(facts);
+  const holder = holderOf(info);
+  const shown = holder.stage === "blocked" ? "blocked" : isUnopened(holder) ? "closed" : "open";
+  const stage = (await order.content?.stageOf?.(info)) ?? shown;
+  const planned = order.keeps && savedStreams(facts).length === 0 ? order.live : undefined;
+  return {
+    ...toStreamMark(info),
+    stage,
+    differsFromPlan: planned !== undefined && (await differs(api, planned, info)),
+  };
+}
+
+async function differs(api: JetStreamApi, planned: StreamInfo, now: StreamInfo): Promise<boolean> {
+  const settingsOf = ({ config }: StreamInfo): ReturnType<typeof comparedStream> =>
+    comparedStream(withoutAside(config));
+  if (differingFields(settingsOf(planned), settingsOf(now)).length > 0) return true;
+  const { last_seq: seq, last_ts, messages } = planned.state;
+  if (messages === 0 || now.state.last_seq <= seq || !mayGetMessages(api, now)) return false;
+  // Somebody else's merge may have put an old message there, and moved the live one.
+  const message = await findMessage(api, now, { seq }).catch(ignoring());
+  return message !== undefined && message.timeMs < Date.parse(last_ts);
+}

@@ -1,0 +1,30 @@
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
+import type { History } from "../../source/merge/history.ts";
+import { mergeHistories } from "../../source/merge/merge-histories.ts";
+import { firstMaxBytes, type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
+import { verifyRestore } from "../plan/read-content.ts";
+import type { RestoreTarget } from "../plan/restore-plan.ts";
+import { closedConfig } from "./closed-config.ts";
+import type { Sending, TakenStream } from "./swap-order.ts";
+
+/**
+ * Plans the restore of the streams that a swap has deleted, as one stream with the configuration of the first. The
+ * result is verified. Throws RESTORE_REFUSED, and what the safety backups throw.
+ */
+export async function prepareRollback(
+  { taken, mayClose }: Sending,
+  target: RestoreTarget,
+  keepOrder?: boolean,
+): Promise<PreparedRestore> {
+  const [first, ...later] = taken as readonly [TakenStream, ...TakenStream[]];
+  const histories = later.length > 0 ? await Array.fromAsync(taken, ({ saved }) => saved.history()) : undefined;
+  const source = histories ? (await mergeHistories(histories as [History], { keepOrder })).source : first.saved.source;
+  const own = withoutAside(first.info.config);
+  const config = mayClose ? closedConfig(own, target.version, target.account) : own;
+  const described = prepareRestore(source, await source.describe(), target, { ifExists: "merge", config });
+  const prepared = await verifyRestore(described, {});
+  // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
+  const refusals = prepared.plan.refusals.filter(({ code }) => code !== "max-age" && !code.startsWith("account-"));
+  const plan = { ...prepared.plan, refusals, action: refusals.length > 0 ? "refuse" : "merge" } as const;
+  return { ...prepared, plan, firstMaxBytes: firstMaxBytes(plan, prepared.facts, target, true) };
+}
