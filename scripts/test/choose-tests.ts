@@ -8,7 +8,8 @@ import { type Tier, tierOf } from "./test-tiers.ts";
 export type Pass = "quick" | "long" | "binary";
 
 export interface TestChoices {
-  readonly tier: Tier;
+  /** `both`: the first and the second tier. */
+  readonly tier: Tier | "both";
   /** Only the pass with the one file. */
   readonly onlyBinary: boolean;
   /** Parts of paths. None: all files. */
@@ -29,7 +30,7 @@ export function chooseTests(
   const isNamed = (file: string): boolean => words.some((word) => word.includes(".full") && file.includes(word));
   // A word finds a file of either tier that CI runs.
   const isQuick = (file: string): boolean =>
-    words.length > 0 ? !isFullOnly(file) || isNamed(file) : tierOf(file) === tier;
+    words.length > 0 || tier === "both" ? !isFullOnly(file) || isNamed(file) : tierOf(file) === tier;
   const runsAgain = (file: string): boolean =>
     (onlyBinary || words.length === 0) && !isFullOnly(file) && startsRelight(file);
   const passes: readonly (readonly [Pass, readonly string[]])[] =

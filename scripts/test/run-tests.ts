@@ -2,12 +2,7 @@
 // npm run test:more: runs those of the second tier.
 // npm run test:full: runs all files with long loops and more server versions, each in a process of its own. Then it
 // builds the one file, and runs the tests of commands against that. It goes on where it was stopped.
-//   words         only the files with one of them in their path; it prepares only what they need
-//   --part 2/8    only the second of eight parts
-//   --at-once 3   so many files with servers at the same time
-//   --unit        only the files that need no server
-//   --no-build    use the program that an earlier run has built
-//   --binary      of test:full, only the tests of the one file
+// The flags are in test-flags.ts.
 // The last line is plain text: "N passed, N failed", and ", N skipped" or ", N flaky" if some were.
 
 import { spawn } from "node:child_process";
@@ -16,61 +11,56 @@ import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { root } from "../project-root.ts";
 import { chooseTests, type Pass } from "./choose-tests.ts";
 import { FinishedFiles, runId, type TriedFile, tryTwice } from "./finished-files.ts";
 import { prepareServers } from "./prepare-servers.ts";
+import { parseTestFlags, type TestFlags, usage } from "./test-flags.ts";
 import { needsOf } from "./test-needs.ts";
 import { inStartOrder, startsCluster } from "./test-order.ts";
 import { longLimits, lowerPriority, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
 import { keepScratchInMemory } from "./test-scratch.ts";
-
-const { values: flags, positionals: words } = parseArgs({
-  allowPositionals: true,
-  allowNegative: true,
-  options: {
-    full: { type: "boolean", default: false },
-    more: { type: "boolean", default: false },
-    binary: { type: "boolean", default: false },
-    unit: { type: "boolean", default: false },
-    build: { type: "boolean", default: true },
-    part: { type: "string", default: "1/1" },
-    "at-once": { type: "string" },
-  },
-});
 
 function refuse(message: string): never {
   console.error(message);
   process.exit(2);
 }
 
-const [number = 0, parts = 0] = /^\d+\/\d+$/.test(flags.part) ? flags.part.split("/").map(Number) : [];
-if (number < 1 || number > parts) refuse("--part takes a part and the number of parts, such as 2/8");
-if (!/^[1-9]\d*$/.test(flags["at-once"] ?? "1")) refuse("--at-once takes a whole number");
-if (flags.binary && !flags.full) refuse("--binary belongs to npm run test:full");
+function readFlags(): TestFlags {
+  try {
+    return parseTestFlags(process.argv.slice(2));
+  } catch (error) {
+    refuse(`${(error as Error).message}\n\n${usage}`);
+  }
+}
+
+const flags = readFlags();
+const { tier, words, namePattern } = flags;
+const isFull = tier === "full";
 
 /** Files with servers wait for three quarters of their time. The second tier has no others that could fill that time. */
-const perCore = flags.more ? 4 : 3;
-const withServers = Number(flags["at-once"] ?? Math.min(12, perCore * availableParallelism() + 1));
+const perCore = tier === "second" || tier === "both" ? 4 : 3;
+const withServers = flags.concurrency ?? Math.min(12, perCore * availableParallelism() + 1);
 const concurrency = {
   clusters: Math.ceil(withServers / 2),
   servers: Math.floor(withServers / 2),
   others: Math.min(withServers, 4, availableParallelism() + 1),
 };
-const tier = flags.full ? "full" : flags.more ? "second" : "first";
-const isWholeTier = words.length === 0;
+
+const isWholeTier = words.length === 0 && namePattern === undefined;
 
 process.chdir(root);
 // With this cache, processes and worker threads do not strip the types again.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
-if (!flags.full) {
+if (!isFull) {
   keepScratchInMemory();
   // With huge pages for their buffers, the processes cause a third fewer page faults.
   process.env.GLIBC_TUNABLES ??= "glibc.malloc.hugetlb=1";
 }
 const count = { passed: 0, failed: 0, skipped: 0, flaky: 0 };
-const finished = flags.full
+/** Unlike `count`, this ignores the set-up steps. */
+let hasRunTest = false;
+const finished = isFull
   ? new FinishedFiles(join(root, "node_modules", ".cache", "relight", `test-full-${runId(process.argv.slice(2))}`))
   : undefined;
 const interrupted = new AbortController();
@@ -99,7 +89,8 @@ function finish(): never {
   else if (finished) console.log("Stopped. The same command goes on from here, while the code stays the same.");
   const others = (["skipped", "flaky"] as const).map((kind) => (count[kind] > 0 ? `, ${count[kind]} ${kind}` : ""));
   console.log(`${count.passed} passed, ${count.failed} failed${others.join("")}`);
-  process.exit(interrupted.signal.aborted ? 130 : count.failed + count.flaky === 0 && count.passed > 0 ? 0 : 1);
+  if (interrupted.signal.aborted) process.exit(130);
+  process.exit(count.failed + count.flaky === 0 && count.passed > 0 ? 0 : 1);
 }
 
 /** A set-up step counts as one test, so that its failure is not overlooked. */
@@ -120,6 +111,7 @@ async function step(title: string, script: string, { givesWay = false } = {}): P
 }
 
 function report({ file, seconds, passed, skipped, failed, output, flaky }: TriedFile): void {
+  hasRunTest ||= passed.length + failed.length > 0;
   count.flaky += flaky.length;
   count.passed += passed.length;
   count.failed += failed.length;
@@ -143,7 +135,7 @@ const passes = chooseTests(
   globSync("{src,test,scripts}/**/*.test.ts")
     .map((file) => file.replaceAll("\\", "/"))
     .filter((file) => !flags.unit || !needsOf(file).servers),
-  { tier, onlyBinary: flags.binary, words, part: { number, count: parts } },
+  flags,
 );
 if (passes.length === 0) refuse(`no test file matches ${words.join(" ")}`);
 
@@ -162,7 +154,11 @@ async function runFile(pass: Pass, runner: TestRunner, file: string): Promise<vo
 
 /** Takes files from the list until it is empty, with one runner. */
 async function runList(pass: Pass, list: string[], { givesWay = true } = {}): Promise<void> {
-  await using runner = new TestRunner(pass === "quick" ? testLimits : longLimits, { givesWay, isShared: !flags.full });
+  await using runner = new TestRunner(pass === "quick" ? testLimits : longLimits, {
+    givesWay,
+    namePattern,
+    isShared: !isFull,
+  });
   for (let file = list.shift(); file && !interrupted.signal.aborted; file = list.shift())
     await runFile(pass, runner, file);
 }
@@ -211,7 +207,7 @@ async function runPass(pass: Pass, chosen: readonly string[]): Promise<void> {
   const others = files.filter((file) => pass !== "binary" && !needsOf(file).servers);
   const needing = files.filter((file) => !others.includes(file));
   const runOthers = async (): Promise<void> => {
-    const isChecked = pass !== "binary" && tier !== "second" && isWholeTier && number === 1;
+    const isChecked = pass !== "binary" && tier !== "second" && isWholeTier && flags.part.number === 1;
     if (isChecked) await step("format, lint and types", "check.ts", { givesWay: true });
     await runList(pass, others);
   };
@@ -232,10 +228,13 @@ async function requireEachCommand(log: string): Promise<void> {
     failures.push(`FAILED no test of npm test runs ${unrun.join(", ")}: see scripts/test/test-tiers.ts`);
 }
 
-const commandLog =
-  tier === "first" && isWholeTier && parts === 1 ? join(tmpdir(), `relight-commands-${process.pid}`) : undefined;
+const commandLog = flags.coversCommands ? join(tmpdir(), `relight-commands-${process.pid}`) : undefined;
 if (commandLog) writeFileSync(commandLog, "", { flag: "wx" });
 if (commandLog) process.env.RELIGHT_TEST_COMMANDS = commandLog;
 for (const [pass, files] of passes) if (!interrupted.signal.aborted) await runPass(pass, files);
 if (commandLog && !interrupted.signal.aborted) await requireEachCommand(commandLog);
+if (namePattern !== undefined && !hasRunTest) {
+  count.failed++;
+  console.log(`FAILED no test that matches ${namePattern} was run`);
+}
 finish();

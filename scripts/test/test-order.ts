@@ -12,7 +12,10 @@ const longest =
 
 /** The order in which test files start. Recoveries and stories take long, so they come before the others. */
 export function inStartOrder(files: readonly string[]): readonly string[] {
-  const rankOf = (file: string): number =>
-    longest.test(file) ? 0 : file.includes("/apply/scenarios/") ? 1 : file.startsWith("test/") ? 2 : 3;
+  const rankOf = (file: string): number => {
+    if (longest.test(file)) return 0;
+    if (file.includes("/apply/scenarios/")) return 1;
+    return file.startsWith("test/") ? 2 : 3;
+  };
   return files.toSorted().sort((a, b) => rankOf(a) - rankOf(b));
 }

@@ -24,6 +24,15 @@ export interface TestLimits {
   readonly silenceMs: number;
 }
 
+interface RunnerOptions {
+  /** Its files, and all that they start, get a core only when files with clusters leave one. */
+  readonly givesWay?: boolean;
+  /** The caller will not end the process after each file. */
+  readonly isShared?: boolean;
+  /** Run only the tests whose names match this regular expression. */
+  readonly namePattern?: string | undefined;
+}
+
 /** Only a hanging test takes this long, even on a busy machine. */
 export const testLimits: TestLimits = { testMs: 540_000, silenceMs: 600_000 };
 
@@ -44,14 +53,12 @@ export class TestRunner implements AsyncDisposable {
   readonly #limits: TestLimits;
   readonly #givesWay: boolean;
   readonly #isShared: boolean;
+  readonly #namePattern: string | undefined;
   #child: ChildProcess | undefined;
   #output = "";
 
-  /**
-   * `givesWay`: its files, and all that they start, get a core only when files with clusters leave one.
-   * `isShared`: the caller will not end the process after each file.
-   */
-  constructor(limits: TestLimits, { givesWay = false, isShared = false } = {}) {
+  constructor(limits: TestLimits, { givesWay = false, isShared = false, namePattern }: RunnerOptions = {}) {
+    this.#namePattern = namePattern;
     this.#limits = limits;
     this.#givesWay = givesWay;
     this.#isShared = isShared;
@@ -90,7 +97,8 @@ export class TestRunner implements AsyncDisposable {
     stop.removeEventListener("abort", onStop);
     child.off("close", onClose).off("message", onEvent);
 
-    if (passed.length + skipped.length + failed.length === 0) fail("the file has no tests");
+    const isEmpty = passed.length + skipped.length + failed.length === 0;
+    if (isEmpty && this.#namePattern === undefined) fail("the file has no tests");
     if (failed.length > 0) await this.#end(() => child.kill());
     else if (!reusable) await this.endProcess();
     return { file, seconds: (performance.now() - began) / 1000, passed, skipped, failed, output: this.#output };
@@ -110,6 +118,7 @@ export class TestRunner implements AsyncDisposable {
       execArgv: [
         "--disable-warning=ExperimentalWarning",
         `--test-timeout=${this.#limits.testMs}`,
+        ...(this.#namePattern === undefined ? [] : [`--test-name-pattern=${this.#namePattern}`]),
         ...heapFlags,
         ...(this.#isShared ? sharedProcessFlags : []),
         ...collectorFlags,
