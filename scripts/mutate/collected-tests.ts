@@ -38,8 +38,10 @@ let current = newSuite("");
 type Declaration = readonly [Hook] | readonly [{ readonly skip?: unknown; readonly todo?: unknown }, Hook];
 
 /** Undefined for a test or a suite that is skipped. */
-const bodyOf = ([first, second]: Declaration): Hook | undefined =>
-  typeof first === "function" ? first : first.skip || first.todo ? undefined : second;
+const bodyOf = ([first, second]: Declaration): Hook | undefined => {
+  if (typeof first === "function") return first;
+  return first.skip || first.todo ? undefined : second;
+};
 
 export function describe(name: string, ...declaration: Declaration): void {
   const outer = current;

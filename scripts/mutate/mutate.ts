@@ -9,17 +9,21 @@ import { decidingFiles } from "./deciding-files.ts";
 import { nearbyTests } from "./nearby-tests.ts";
 
 const leastPercent = 90;
-const usage = `Usage: npm run mutate -- [--at-once PROCESSES] [FILE[:FROM-TO]...]
+const usage = `Usage: npm run mutate -- [--at-once PROCESSES] [--part 2/8] [FILE[:FROM-TO]...]
 
 Plants small bugs, one at a time, and prints those that the tests without a
 server miss. Fails if they catch less than ${leastPercent} % in a file.
 
-FILE is a part of a path in scripts/mutate/deciding-files.ts, or the path of
+FILE is a part of a path in scripts/mutate/files/, or the path of
 any other source file. FROM and TO are lines. Default: all listed files.`;
 
 const { values: flags, positionals: words } = parseArgs({
   allowPositionals: true,
-  options: { "at-once": { type: "string", default: String(availableParallelism()) }, help: { type: "boolean" } },
+  options: {
+    "at-once": { type: "string", default: String(availableParallelism()) },
+    part: { type: "string", default: "1/1" },
+    help: { type: "boolean" },
+  },
 });
 if (flags.help) {
   console.log(usage);
@@ -29,7 +33,14 @@ process.chdir(root);
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
 process.env.NODE_NO_WARNINGS = "1";
 
-const listed = Object.values(decidingFiles).flat();
+const [partNumber = 0, partCount = 0] = flags.part.split("/").map(Number);
+const listed = Object.values(decidingFiles)
+  .flat()
+  .filter((_, index) => index % partCount === partNumber - 1);
+if (listed.length === 0) {
+  console.error("--part takes a part and the number of parts, such as 2/8");
+  process.exit(2);
+}
 const linesOf = (word: string): string => /:\d+-\d+$/.exec(word)?.[0] ?? "";
 function filesOf(word: string): readonly string[] {
   const name = word.slice(0, word.length - linesOf(word).length);
@@ -37,13 +48,13 @@ function filesOf(word: string): readonly string[] {
 }
 const unknown = words.find((word) => filesOf(word).length === 0);
 if (unknown) {
-  console.error(`${unknown} is no source file, and matches none in scripts/mutate/deciding-files.ts`);
+  console.error(`${unknown} is no source file, and matches none in scripts/mutate/files/`);
   process.exit(2);
 }
 const files = words.length > 0 ? [...new Set(words.flatMap(filesOf))] : listed;
 const moved = files.filter((file) => !existsSync(file));
 if (moved.length > 0) {
-  console.error(`${moved.join(" and ")} is listed in scripts/mutate/deciding-files.ts, but does not exist`);
+  console.error(`${moved.join(" and ")} is listed in scripts/mutate/files/, but does not exist`);
   process.exit(2);
 }
 const untested = files.filter((file) => nearbyTests(file).length === 0);
