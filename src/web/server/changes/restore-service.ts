@@ -8,7 +8,6 @@ import type { Repository } from "../../../repository/repository.ts";
 import { readSites } from "../../../repository/sites/site-list.ts";
 import { accidentText, isLaterLimit } from "../../../restore/choose/accident.ts";
 import {
-  type BackupRequest,
   type ChosenBackups,
   chooseBackups,
   limitsWithoutRoom,
@@ -31,30 +30,27 @@ import {
 } from "../../../restore/restore-streams.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
-import { countText, nameList, shortNameList, timeText } from "../../../text/text.ts";
-import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
+import { countText, nameList, shortNameList } from "../../../text/text.ts";
+import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
+import {
+  jobTitle,
+  optionFlags,
+  type PlanRequest,
+  requestedIfExists,
+  requestedKeys,
+  requestedNames,
+  summarizeRequest,
+  toBackupRequest,
+} from "./restore-request.ts";
 import { describePlanSteps, jobSteps, keptKeys, planWarnings, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 import { showSummary } from "./show-summary.ts";
 
-interface Request extends RestoreRequest {
-  /** Merge the backup from before the stream's last loss. */
-  readonly isUndo?: boolean | undefined;
-  /** An undo of one key or object. */
-  readonly key?: string | undefined;
-  /** An undo of one consumer. */
-  readonly consumer?: string | undefined;
-  /** The streams are those that this incident has in their account. */
-  readonly incident?: string | undefined;
-  /** The incident's other accounts, which this request does not restore. */
-  readonly remainingAccounts?: readonly string[] | undefined;
-}
-
 /** A plan that can still be ordered. */
 interface OpenPlan {
-  readonly request: Request;
+  readonly request: PlanRequest;
   readonly chosen: ChosenBackups;
   readonly document: RestorePlanDocument;
   /** Of the job. */
@@ -84,7 +80,7 @@ export class RestoreService implements AsyncDisposable {
   }
 
   /** Throws what selecting and reading the stream throws. */
-  async plan(request: Request, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async plan(request: PlanRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
     const planned = this.#planning.then(() => this.#plan(request, signal));
     this.#planning = planned.catch(() => {});
     return await planned;
@@ -134,12 +130,12 @@ export class RestoreService implements AsyncDisposable {
     await this.#planning;
   }
 
-  async #plan(request: Request, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async #plan(request: PlanRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
     signal.throwIfAborted();
-    const { account, stream, at } = request;
-    const keys = keysOf(request);
+    const { account, stream } = request;
+    const keys = requestedKeys(request);
     this.#open = undefined;
-    const wanted = backupRequestOf(request);
+    const wanted = toBackupRequest(request);
     // A folder that has gone would look like a repository without snapshots.
     await this.#repository.checkPlace();
     const selected = await selectBackups(this.#repository, wanted);
@@ -172,13 +168,7 @@ export class RestoreService implements AsyncDisposable {
         plan: "",
         warnings,
         refusals: [],
-        steps: [
-          request.consumer
-            ? `Reset consumer "${request.consumer}"`
-            : request.isUndo
-              ? `Restore the lost messages of ${keys[0]}`
-              : `Restore ${shortNameList(keys)} from ${at === null ? "the latest backup" : timeText(at)}`,
-        ],
+        steps: [summarizeRequest(request)],
       };
     }
     const { jobSteps: steps, ...planned } = plannedOf(results, request, chosen);
@@ -206,7 +196,7 @@ export class RestoreService implements AsyncDisposable {
       );
     }
     job.show({ target: document.target });
-    const isSeveral = namesOf(request).length > 1;
+    const isSeveral = requestedNames(request).length > 1;
     const results = await restoreStreams(session, {
       ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen, {
         safetySnapshot: true,
@@ -235,19 +225,20 @@ export class RestoreService implements AsyncDisposable {
   /** The page shows one site, and changes no stream of another. Throws SITE_MISMATCH, and what `chooseSites` throws. */
   async #towards(
     session: Session,
-    request: Request,
+    request: PlanRequest,
     { signal, dryRun }: { readonly signal: AbortSignal; readonly dryRun?: boolean },
   ): Promise<Repository> {
     const { site: from } = this.#repository;
     if (from === undefined) return this.#repository;
     const { repository, route } = await chooseSites({ signal }, this.#repository, session, { from, dryRun });
-    if (isGuarded(route) && ifExistsOf(request)) throw acrossSites(route, request.isUndo ? "an undo" : "this restore");
+    if (isGuarded(route) && requestedIfExists(request))
+      throw acrossSites(route, request.isUndo ? "an undo" : "this restore");
     return repository;
   }
 
   async #optionsOf(
     repository: Repository,
-    request: Request,
+    request: PlanRequest,
     chosen: ChosenBackups,
     choices: Partial<Choices>,
   ): Promise<RestoreStreamsOptions> {
@@ -258,7 +249,7 @@ export class RestoreService implements AsyncDisposable {
       choices: {
         ...chosen.choices,
         ...choices,
-        ifExists: ifExistsOf(request) ?? "fail",
+        ifExists: requestedIfExists(request) ?? "fail",
         as: request.as ?? undefined,
         append: request.append,
         keepOrder: request.keepOrder || undefined,
@@ -274,48 +265,17 @@ export class RestoreService implements AsyncDisposable {
     return [...named, ...this.#servers.repositoryOptions];
   }
 
-  #commandOf(request: Request, repositoryOptions: readonly string[]): string {
+  #commandOf(request: PlanRequest, repositoryOptions: readonly string[]): string {
     const { account, stream, at, as, isUndo, key, consumer, incident } = request;
     const typed = [...optionFlags(request), ...repositoryOptions, ...this.#servers.connectionOptions({ account })];
     if (isUndo)
       return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} --consumer ${consumer} ${{ typed }}`;
     if (incident)
       return shellCommand`relight restore latest ${account}/* --lost ${incident} --if-exists merge ${{ typed }}`;
-    const ifExists = ifExistsOf(request);
-    return shellCommand`relight restore latest ${keysOf(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
+    const ifExists = requestedIfExists(request);
+    return shellCommand`relight restore latest ${requestedKeys(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
 }
-
-/** The title is also the audit record, so it names the account unless that is a server's only one. */
-function jobTitle(request: Request): string {
-  const { account, as } = request;
-  const hasNamedAccount = account !== "" && account !== "$G";
-  const streams = shortNameList(hasNamedAccount ? keysOf(request) : namesOf(request));
-  if (request.consumer) return `Reset consumer "${request.consumer}" on ${streams}`;
-  if (request.isUndo) return `${request.at ? "Revert" : "Undo data loss in"} ${streams}`;
-  if (request.merge) return `Merge into ${streams}`;
-  return `Restore ${streams}${as ? ` as ${as}` : ""}${request.replace ? " (replace)" : ""}`;
-}
-
-function optionFlags({ append, keepOrder, tail }: Request): readonly string[] {
-  const flags: string[] = [];
-  if (append !== undefined) flags.push(append ? Flag.append : Flag.noAppend);
-  if (keepOrder) flags.push(Flag.keepOrder);
-  if (tail) flags.push(Flag.tail);
-  return flags;
-}
-
-const namesOf = ({ stream, others = [] }: Request): readonly string[] => [...new Set([stream, ...others])];
-const keysOf = (request: Request): string[] => namesOf(request).map((stream) => `${request.account}/${stream}`);
-
-const backupRequestOf = (request: Request): BackupRequest => ({
-  purpose: request.isUndo ? "undo" : request.merge ? "merge" : "restore",
-  snapshot: "latest",
-  at: request.at === null ? undefined : new Date(request.at),
-  streams: keysOf(request),
-  keys: request.key === undefined ? undefined : [request.key],
-  consumer: request.consumer,
-});
 
 const foundTexts = ({ accidents, consumerAccident }: ChosenBackups): readonly string[] =>
   consumerAccident
@@ -329,11 +289,11 @@ const foundTexts = ({ accidents, consumerAccident }: ChosenBackups): readonly st
 /** What a dry run has found. Throws its error if the only stream has no plan. */
 function plannedOf(
   results: readonly StreamRestoreResult[],
-  request: Request,
+  request: PlanRequest,
   chosen: ChosenBackups,
 ): Pick<RestorePlanDocument, "steps" | "warnings" | "refusals" | "appends"> & { readonly jobSteps: readonly string[] } {
   const { account, stream } = request;
-  const names = namesOf(request);
+  const names = requestedNames(request);
   if (names.length > 1) return { ...severalPlan(results, account), jobSteps: names };
   const [result] = results;
   const plan = result?.plan;
@@ -349,9 +309,6 @@ function plannedOf(
     jobSteps: jobSteps(plan, account),
   };
 }
-
-const ifExistsOf = ({ merge, replace }: Request): "merge" | "replace" | undefined =>
-  merge ? "merge" : replace ? "replace" : undefined;
 
 function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocument["refusals"] {
   const limits = limitsWithoutRoom(chosen, plan);

@@ -20,12 +20,13 @@ export function shardRows(
     const { index, isRunning, seenAt, report } = one;
     const shard = shardText(one);
     const own = stored.get(index) ?? [];
+    const stateWithoutAlarm = isRunning ? "safe" : "late";
     return {
       shard,
       isRunning,
       seenAt,
       host: report?.host ?? null,
-      state: alarms.some(({ id }) => id === `no-shard ${shard}`) ? "wrong" : isRunning ? "safe" : "late",
+      state: alarms.some(({ id }) => id === `no-shard ${shard}`) ? "wrong" : stateWithoutAlarm,
       streams: own.length + (waiting.get(index)?.length ?? 0),
       safeUntil: own.map(({ safeUntil }) => safeUntil).sort()[0] ?? null,
     };
