@@ -71,7 +71,8 @@ async function measureBackups(title: string): Promise<void> {
     const store = watchedStore(story.store, async (request, work) => {
       const result = await work();
       bytes += request.bytes?.length ?? 0;
-      files += Array.isArray(result) ? result.length : result instanceof Map ? result.size : 1;
+      if (Array.isArray(result)) files += result.length;
+      else files += result instanceof Map ? result.size : 1;
       return result;
     });
     await backUp(store);
@@ -136,7 +137,8 @@ for (const [kind, restore] of [
   ["the command, from a directory", fromDirectory],
   [`the library, from a bucket with ${latencyMs} ms a request`, fromBucket],
 ] as const) {
-  const [one, many]: [Restored[], Restored[]] = [[], []];
+  const one: Restored[] = [];
+  const many: Restored[] = [];
   for (let turn = 0; turn < 2 * rounds; turn++) {
     const isSingle = turn % 4 === 0 || turn % 4 === 3;
     (isSingle ? one : many).push(await restore(isSingle ? single : story.store));

@@ -14,7 +14,8 @@ interface Places {
  * above does.
  */
 function rulesIn(page: string, folder: string, { writing = folder, usual }: Places = {}): DocumentedRule[] {
-  let [at, above]: [string, readonly string[]] = [folder, []];
+  let at = folder;
+  let above: readonly string[] = [];
   const rules: DocumentedRule[] = [];
   for (const line of readProjectFile(page).split("\n")) {
     if (line.startsWith("## Writing")) at = writing;

@@ -74,7 +74,8 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
   let bytes = 0;
   let first = 0;
   let last = 0;
-  let [firstTime, lastTime]: (bigint | undefined)[] = [];
+  let firstTime: bigint | undefined;
+  let lastTime: bigint | undefined;
   for await (const message of content.messages) {
     if (!(Number.isSafeInteger(message.sequence) && message.sequence > last)) {
       throw new RelightError("BACKUP_INVALID", `sequence ${message.sequence} is out of order (previous: ${last})`);

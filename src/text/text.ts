@@ -16,7 +16,8 @@ export function formatBytes(bytes: number): string {
     value /= 1024;
     unit++;
   }
-  const digits = unit === 0 || value >= 100 ? 0 : value >= 10 ? 1 : 2;
+  const fractionDigits = value >= 10 ? 1 : 2;
+  const digits = unit === 0 || value >= 100 ? 0 : fractionDigits;
   return `${value.toFixed(digits)} ${units[unit]}`;
 }
 

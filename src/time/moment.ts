@@ -65,11 +65,13 @@ function onCalendar(parts: Parts, now: number, local: Zone): Moment | undefined 
   const { day = "", hour, fraction = "" } = parts;
   const isDated = beginsWithDate(day);
   // A date alone is in UTC, as in JavaScript.
-  const zone = parts.zone ? zoneNamed(parts.zone) : isDated && !hour ? () => 0 : local;
+  const defaultZone = isDated && !hour ? () => 0 : local;
+  const zone = parts.zone ? zoneNamed(parts.zone) : defaultZone;
   const clock = clockMs(parts);
   if (!zone || clock === undefined) return undefined;
   const today = Math.floor((now + zone(now)) / dayMs) * dayMs;
-  const midnight = isDated ? dateMs(day) : /yesterday/i.test(day) ? today - dayMs : today;
+  const relativeDay = /yesterday/i.test(day) ? today - dayMs : today;
+  const midnight = isDated ? dateMs(day) : relativeDay;
   if (midnight === undefined) return undefined;
   const days = day ? [midnight] : [midnight - dayMs, midnight, midnight + dayMs];
   const found = days.flatMap((one) => {

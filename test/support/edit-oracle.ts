@@ -33,9 +33,10 @@ const latin1 = (utf8: string): string => Buffer.from(utf8).toString("latin1");
 
 /** A subject pattern, or the source of a rule, as a regular expression. Its groups are the wildcards. */
 function expression(pattern: string): RegExp {
-  const parts = pattern
-    .split(".")
-    .map((token) => (token === "*" ? "([^.]+)" : token === ">" ? "(.+)" : escaped(token)));
+  const parts = pattern.split(".").map((token) => {
+    if (token === "*") return "([^.]+)";
+    return token === ">" ? "(.+)" : escaped(token);
+  });
   return new RegExp(`^${parts.join("\\.")}$`);
 }
 

@@ -50,7 +50,8 @@ export class ProxyLine {
     // A limited link holds the bytes in transit and a small buffer. With a larger one, the sender would see a fast
     // link.
     const product = (link.bytesPerSecond * link.delayMs) / 1000;
-    this.#capacity = limited ? product + 128 * 1024 : link.delayMs > 0 ? 128 * 2 ** 20 : 2 ** 20;
+    if (limited) this.#capacity = product + 128 * 1024;
+    else this.#capacity = link.delayMs > 0 ? 128 * 2 ** 20 : 2 ** 20;
     source.on("data", (bytes: Buffer) => this.#enter(bytes));
     source.on("end", () => this.#enqueue(undefined));
     target.on("drain", () => this.pump());

@@ -97,7 +97,8 @@ function sampleOf(situation: Situation): Probe {
       quorumNeeded: Math.floor(size / 2) + 1,
       peers: led
         ? observed.map(({ name }) => {
-            const mark = !silent.has(name) ? "+" : offline.includes(name) ? "x" : "-";
+            const silentMark = offline.includes(name) ? "x" : "-";
+            const mark = silent.has(name) ? silentMark : "+";
             const peer = sketchPeer(`${mark}${name}`);
             const activeMs = silent.has(name) ? silentMs : 400;
             return { ...peer, standing: { current: mark === "+", offline: mark === "x", lag: 0, activeMs } };

@@ -117,7 +117,8 @@ export async function requests(): Promise<boolean> {
     await snapshot(4);
     const everySeconds = (performance.now() - began) / 1_000;
     const kinds = all.slice(before).map(({ method, key, query }) => {
-      const kind = query.has("list-type") ? "LIST" : method === "HEAD" ? "GET" : method;
+      const billedMethod = method === "HEAD" ? "GET" : method;
+      const kind = query.has("list-type") ? "LIST" : billedMethod;
       return { kind, isSmall: /logs\/[^-]+-[^-]+-\d+$/.test(key) };
     });
     const count = (kind: string, isSmall: boolean): number =>

@@ -18,7 +18,9 @@ export async function moments(count: number, seconds: number): Promise<boolean> 
     const key = `k${randomInt(20)}`;
     const value = randomInt(10) === 0 ? "" : `v${writes.length}`;
     const from = Date.now();
-    await (value ? bucket.put(key, value) : randomInt(2) ? bucket.delete(key) : bucket.purge(key));
+    if (value) await bucket.put(key, value);
+    else if (randomInt(2)) await bucket.delete(key);
+    else await bucket.purge(key);
     writes.push({ key, value, from, to: Date.now() + 1 });
   }
   await sleep(2_500);

@@ -32,7 +32,9 @@ describe("a file of the configuration layout", () => {
     for (const field of ["configuration", "checksum"] as const) {
       for (let index = 0; index < file[field].length; index++) {
         const value = file[field];
-        const other = value[index] === "A" ? "B" : value[index] === "1" ? "2" : field === "checksum" ? "1" : "A";
+        let other = field === "checksum" ? "1" : "A";
+        if (value[index] === "A") other = "B";
+        if (value[index] === "1") other = "2";
         const changed = { ...file, [field]: value.slice(0, index) + other + value.slice(index + 1) };
         if (value[index] === other) continue;
         assert.throws(

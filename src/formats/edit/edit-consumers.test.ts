@@ -160,7 +160,7 @@ describe("the position of a consumer in an edited stream", () => {
 
 describe("a consumer's filters", () => {
   const rename = (subject: string): string | undefined =>
-    subject.startsWith("old.") ? `new.${subject.slice(4)}` : subject === ">" ? undefined : subject;
+    subject === ">" ? undefined : subject.replace(/^old\./, "new.");
   const filters = (config: Record<string, unknown>): unknown =>
     renameConsumerFilters({ name: "c", config }, rename)?.config;
 

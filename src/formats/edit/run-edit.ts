@@ -86,7 +86,8 @@ export function runEdit({
   const found = from === "v1" && !outlined ? inspect(read, kernels(), !verifyAtTheEnd) : undefined;
   const inspected = found && withLimits(found, { read, kernels, known });
   if (inspected && !incomplete) refuseIncomplete(problemsSinceStart(inspected, atStart));
-  const told = outlined ? sourceOfOutline(outlined) : inspected ? sourceOfReport(inspected) : {};
+  const inspectedSource = !outlined && inspected ? sourceOfReport(inspected) : {};
+  const told = outlined ? sourceOfOutline(outlined) : inspectedSource;
   const source = { ...told, lastSequence: Math.max(lastSequence ?? 0, told.lastSequence ?? 0) };
   let newest: ReturnType<NewestCounter["end"]> | undefined;
   if (spec.newest) {

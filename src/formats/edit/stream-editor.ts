@@ -151,11 +151,12 @@ export function stateFromCounts({
   firstTime,
   lastTime,
 }: ContentNumbers): Pick<StreamStateJson, "messages" | "bytes" | "first_seq" | "first_ts" | "last_seq" | "last_ts"> {
+  const firstSequenceIfEmpty = last === 0 ? 0 : last + 1;
   return {
     messages,
     bytes,
     // A server compacts the stream up to here. An empty stream that had messages begins after its last one.
-    first_seq: messages > 0 ? firstSequence : last === 0 ? 0 : last + 1,
+    first_seq: messages > 0 ? firstSequence : firstSequenceIfEmpty,
     first_ts: isoTime(firstTime) ?? zeroTime,
     last_seq: last,
     last_ts: isoTime(lastTime) ?? zeroTime,

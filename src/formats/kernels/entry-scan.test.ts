@@ -101,7 +101,8 @@ describe("the scan of NATSARC1 entries", () => {
       const left = cut - complete * entry.length;
       assert.deepEqual([scan.count, scan.next], [complete, at + complete * entry.length], `cut at ${cut}`);
       assert.equal(scan.stop, left === 0 ? "end" : "incomplete");
-      assert.equal(scan.need, left === 0 ? 0 : left < headLength ? left + 1 : entry.length, `cut at ${cut}`);
+      const neededBytes = left < headLength ? left + 1 : entry.length;
+      assert.equal(scan.need, left === 0 ? 0 : neededBytes, `cut at ${cut}`);
     }
   });
 

@@ -146,7 +146,8 @@ function excuses({ round, sent, workers }: Evidence, { info, messages }: LeaderC
     messages.length === max_msgs || info.state.bytes + (round.appends ? 5 : 2) * messageBytes > Number(max_bytes);
   return (one) => {
     const own = bySubject.get(one.subject) ?? [];
-    const [oldest] = inPlace(isFull ? messages : own.length === max_msgs_per_subject ? own : []);
+    const ofFullSubject = own.length === max_msgs_per_subject ? own : [];
+    const [oldest] = inPlace(isFull ? messages : ofFullSubject);
     return oldest !== undefined && one.firstBegan < (byText.get(textOf(oldest))?.ended ?? 0);
   };
 }

@@ -68,7 +68,8 @@ export function planRound(seed: number, number: number, options: RoundOptions = 
   const accident = accidentKinds[(turn + place) % accidentKinds.length] as AccidentKind;
   const isKeys = accident === "overwritten keys";
   const kind = dice.pick(["plain", "plain", "plain", "limited", "workqueue", "interest"] as const);
-  const messages = isKeys ? 50 : kind === "limited" ? 2_400 : dice.pick([40, 300, 300, 2_400]);
+  let messages = 50;
+  if (!isKeys) messages = kind === "limited" ? 2_400 : dice.pick([40, 300, 300, 2_400]);
   const limit = dice.pick<Round["config"]>([
     { max_msgs: messages },
     { max_bytes: messages * messageBytes },

@@ -130,7 +130,8 @@ export class Application {
 
   async #write(writer: Writer, dice: Dice, count: number): Promise<void> {
     const { kind } = this.#history;
-    const part = kind === "objects" ? 4 : kind === "batches" ? 20 : 100;
+    const partSizes: Partial<Record<string, number>> = { objects: 4, batches: 20 };
+    const part = partSizes[kind] ?? 100;
     for (let left = count; left > 0; left -= part) {
       const sizes = Array.from({ length: Math.min(part, left) }, () => dice.between(...this.#history.sizes));
       if (kind === "objects") await writer.putObject(this.#object(dice), sizes);

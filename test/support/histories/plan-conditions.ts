@@ -37,5 +37,6 @@ export function planConditions({ seed, number }: History): Conditions {
 /** "snapshotEveryMs 7000, isWriteOnly". */
 export const tellConditions = (conditions: Conditions): string =>
   Object.entries(conditions)
-    .flatMap(([key, value]) => (value === true ? key : value ? `${key} ${value}` : []))
+    .filter(([, value]) => value)
+    .map(([key, value]) => (value === true ? key : `${key} ${value}`))
     .join(", ");

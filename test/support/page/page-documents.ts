@@ -198,6 +198,12 @@ export function streamDocument(row: StreamRow): StreamDocument {
   };
 }
 
+function payloadText(index: number): string | null {
+  // A payload must never become part of the page.
+  if (index === 1) return "<img src=x onerror=alert(1)>";
+  return index === 4 ? null : `{"order":${48_211 - index},"total":"${index * 7}.90 EUR"}`;
+}
+
 export const messagesDocument = (): MessagesDocument => ({
   warnings: [],
   at: ago(2 * minute),
@@ -209,13 +215,7 @@ export const messagesDocument = (): MessagesDocument => ({
     name: null,
     bytes: 148 + index,
     headers: [["Nats-Msg-Id", `order-${48_211 - index}`]] as const,
-    // Somebody's payload must never become part of the page.
-    text:
-      index === 1
-        ? "<img src=x onerror=alert(1)>"
-        : index === 4
-          ? null
-          : `{"order":${48_211 - index},"total":"${index * 7}.90 EUR"}`,
+    text: payloadText(index),
   })),
 });
 

@@ -54,8 +54,8 @@ export function compareSites(
   for (const id of new Set([...before.jwts.keys(), ...after.jwts.keys()])) {
     const was = before.jwts.get(id);
     const is = after.jwts.get(id);
-    if (was !== is)
-      lines.push(`the JWT ${id} ${is === undefined ? "is missing" : was === undefined ? "is new" : "differs"}`);
+    const change = was === undefined ? "is new" : "differs";
+    if (was !== is) lines.push(`the JWT ${id} ${is === undefined ? "is missing" : change}`);
   }
   for (const id of new Set([...before.streams.keys(), ...after.streams.keys()])) {
     const was = before.streams.get(id);

@@ -22,9 +22,11 @@ export function applyFlags(
   { backups, mistake = null, release = [], restore = [], accept = [], wait = "8m" }: Words,
 ): readonly string[] {
   const gone = losses.filter(({ returns }) => !returns).map(({ server }) => server);
+  const servers = mistake === "unknown-server" ? ["n9"] : gone;
+  const directories = mistake === "no-directory" ? ["no-such-directory"] : backups;
   const flags: [name: string, values: readonly string[]][] = [
-    ["--gone", mistake === "not-gone" ? [] : mistake === "unknown-server" ? ["n9"] : gone],
-    ["--backups", mistake === "no-backups" ? [] : mistake === "no-directory" ? ["no-such-directory"] : backups],
+    ["--gone", mistake === "not-gone" ? [] : servers],
+    ["--backups", mistake === "no-backups" ? [] : directories],
     ["--release", release],
     ["--restore", restore],
     ["--accept", accept],

@@ -18,8 +18,10 @@ const configurations: Readonly<Record<StreamSort, OpenConfig>> = {
   bucket: { max_msgs_per_subject: 3, allow_rollup_hdrs: true, deny_delete: true, discard: "new" },
 };
 
-const consumersOf = (sort: StreamSort): readonly string[] =>
-  sort === "bucket" ? [] : sort === "interest" ? ["one", "two"] : ["one"];
+const consumersOf = (sort: StreamSort): readonly string[] => {
+  if (sort === "bucket") return [];
+  return sort === "interest" ? ["one", "two"] : ["one"];
+};
 
 /** Creates the stream on its planned servers. The servers may move it later. */
 export async function createPlanned(

@@ -51,7 +51,6 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   }
   const { summary, findings = [], servers, streams = [] } = shown;
   const healthy = servers.filter((server) => server.state === "safe").length;
-  const ill = servers.length - healthy;
   const isWhole = healthy === servers.length && healthy > 0;
   // Healthy servers can hold streams that are in danger.
   const worst = [...findings.map(({ severity }) => severity), ...streams.map((one) => one.state)].find(
@@ -65,11 +64,7 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
         <div>
           <h1 id="title">
             <Mark state={isWhole ? (worst ?? "safe") : "wrong"} />
-            {isWhole && servers.length === 1
-              ? "The server is healthy."
-              : isWhole
-                ? `All ${servers.length} servers are healthy.`
-                : `${ill} of ${servers.length} servers ${ill === 1 ? "is" : "are"} unhealthy.`}
+            {describeServers(healthy, servers.length)}
             {isWhole && worst && " Some findings need your attention."}
           </h1>
           <p role="status" class="soft">
@@ -120,6 +115,13 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
       </details>
     </>
   );
+}
+
+function describeServers(healthy: number, total: number): string {
+  const unhealthy = total - healthy;
+  if (unhealthy > 0 || total === 0)
+    return `${unhealthy} of ${total} servers ${unhealthy === 1 ? "is" : "are"} unhealthy.`;
+  return total === 1 ? "The server is healthy." : `All ${total} servers are healthy.`;
 }
 
 interface Props {

@@ -52,7 +52,8 @@ export function DrillList() {
                   </th>
                   <td>
                     <Mark state={passed ? "safe" : "wrong"} />
-                    {passed ? (partial ? "passed (partial restore)" : "passed") : "failed"}
+                    {passed ? "passed" : "failed"}
+                    {passed && partial && " (partial restore)"}
                   </td>
                   <td class="number streams">{groupDigits(streams)}</td>
                   <td class="number messages">{groupDigits(messages)}</td>

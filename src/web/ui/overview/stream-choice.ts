@@ -58,6 +58,9 @@ export function filterAndSortStreams(
     .filter((row) => state === null || row.state === state)
     .filter((row) => `${fullName(row)} ${row.note}`.toLowerCase().includes(wanted))
     .map((row) => ({ row, value: keyOf(row) }))
-    .sort((a, b) => (a.value < b.value ? -sign : a.value > b.value ? sign : 0))
+    .sort((a, b) => {
+      if (a.value === b.value) return 0;
+      return a.value < b.value ? -sign : sign;
+    })
     .map(({ row }) => row);
 }

@@ -29,8 +29,10 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
   const accounts = useMemo(() => listAccounts(streams), [streams]);
   const hasAccounts = accounts.length > 1;
   // Clicks cycle through one direction, the other direction, and the default order.
-  const sortBy = (order: Order): void =>
-    choose({ sort: choice.order !== order ? order : choice.isReversed ? null : `-${order}` });
+  const sortBy = (order: Order): void => {
+    if (choice.order !== order) choose({ sort: order });
+    else choose({ sort: choice.isReversed ? null : `-${order}` });
+  };
   return (
     <section class="card" aria-labelledby="streams">
       <div class="choice">

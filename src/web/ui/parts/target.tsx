@@ -14,10 +14,11 @@ interface Props {
 /** A span against what was promised: "4 min", "target 15 min". */
 export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
   if (ms === null) return <span class="soft">unknown</span>;
+  const text = ms === 0 ? "none" : tableSpan(ms);
   const isMissed = atMostMs !== null && ms > atMostMs;
   return (
     <>
-      {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "none" : tableSpan(ms)}
+      {isMissed ? <strong class="wrong">{text}</strong> : text}
       {isEstimate && <small class="soft"> estimated</small>}
       {atMostMs !== null && ms > 0 && <small class="limit"> target {tableSpan(atMostMs)}</small>}
       {tailMs !== undefined && <small class="tail"> tail only: {tableSpan(tailMs)}</small>}
