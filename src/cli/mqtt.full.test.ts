@@ -27,7 +27,8 @@ async function followSteps(site: MqttSite, steps: string): Promise<void> {
   await whenLed(site);
   assert.match(await site.relight(0, "undo"), /Nothing to undo/);
   await site.assertWorks();
-  assert.match(await site.relight(0, "undo"), /Nothing to undo/);
+  // The devices have acknowledged messages since the backup, so undo may be unable to rule out a purge of their queue.
+  assert.match(await site.relight(0, "undo"), /^(?:Nothing to undo|No data loss detected)/m);
   await site.relight(0, "backup");
   await site.relight(0, "status");
 }

@@ -101,7 +101,7 @@ describe("a stream that its own server damaged", () => {
     nc = await connect({ servers: server.url, reconnect: false });
     const { state } = await jsRequest<StreamFacts>(nc, "STREAM.INFO.DAMAGED");
     assert.equal(state.messages, 299);
-    const stops = { code: "SNAPSHOT_UNSUPPORTED", message: /sends nothing from sequence 1 on/ };
+    const stops = { code: "SNAPSHOT_UNSUPPORTED", message: /stopped sending messages at sequence 1\b/ };
     await assert.rejects(readStream(nc, "DAMAGED", { method: "consumer" }), stops);
     // After the consumer, the remaining messages are requested one by one.
     await assert.rejects(readStream(nc, "DAMAGED"), /read by message-get: \d+ of 299 messages arrived/);
