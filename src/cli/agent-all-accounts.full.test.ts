@@ -69,7 +69,9 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     await story.isSafe("BANK/LEDGER 3", "NEWS/FEED 2", "SHOP/ORDERS 5");
     await agent.says("alarm-ended", /BANK/);
     assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 1);
-    assert.doesNotMatch(JSON.stringify(agent.lines) + checked.stdout, anyKey);
+    // The `account` field holds the public key, like the metric label. All other output uses the account name.
+    const log = JSON.stringify(agent.lines, (key, value) => (key === "account" ? undefined : value));
+    assert.doesNotMatch(log + checked.stdout, anyKey);
   });
 
   it("sends one alarm for a wrong directory of keys, and keeps the arguments of a credentials command to itself", async () => {

@@ -193,6 +193,8 @@ describe("a repository in a bucket that answers like Amazon's", () => {
       await using s3 = await UnrulyS3.start();
       s3.amazon.lockedDays = 1;
       await using story = await backedUp(s3);
+      // Without a longer period, locks that are less than a second old would count as renewed.
+      s3.amazon.lockedDays = 2;
       s3.amazon.denied.add("s3:PutObjectRetention");
       assert.match((await story.run(3, "prune")).stderr, /failed to renew.*s3:PutObjectRetention/s);
 

@@ -135,7 +135,7 @@ describe("relight backup --follow", () => {
       await eventually(() =>
         assert.ok(s3.requests.slice(before).some(({ key, query }) => (query.get("prefix") ?? key).includes("leases/"))),
       );
-      assert.match((await agent.stop()).stdout, /"following: .* The latest changes to \$G\/S are not backed up"/);
+      assert.match((await agent.stop()).stdout, /"type":"trouble".* The latest changes to \$G\/S are not backed up"/);
     },
   );
 

@@ -111,7 +111,7 @@ it("MG-50: an append gives an interest stream nothing if its consumer cannot com
   await jsRequest(stage.nc, "STREAM.DELETE.Q");
   await stage.create("Q", { retention: "interest", max_consumers: 1 });
   await createConsumer(stage.nc, "Q", { durable_name: "b", ack_policy: "explicit", filter_subject: "Q.b" });
-  assert.match(await stage.expect(1, "undo", "Q", "--append", "--yes"), /lacks consumer "w".*maximum consumers/s);
+  assert.match(await stage.expect(1, "undo", "Q", "--append", "--yes"), /is missing consumer "w".*maximum consumers/s);
   await jsRequest(stage.nc, "CONSUMER.DELETE.Q.b");
   await stage.expect(0, "undo", "Q", "--append", "--yes");
   assert.equal((await stage.info("Q")).state.messages, 5);

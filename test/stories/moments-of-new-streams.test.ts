@@ -92,7 +92,7 @@ describe("a moment", () => {
       const time = await moment();
       await bucket.put("later", "1");
       const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
-      assert.match(plan, /1 key will be deleted.*with 1 message; .*messages skipped by that restore/s);
+      assert.match(plan, /1 key will be deleted.*with 1 message\. .*messages skipped by that restore/s);
     },
   );
 
