@@ -128,7 +128,7 @@ it("an agent for all accounts detects a purge after a restart, in the right acco
   await first.says("backup");
   await first.stop();
   await using agent = new AgentProcess(site.directory, file, settings);
-  await agent.says("settings", /^accounts: /);
+  await agent.says("settings", /^discovered accounts: /);
   await sleep(3_000);
   await purgeStream(await site.connect("SHOP"), "JOBS");
   await agent.says("alarm", /SHOP\/JOBS was purged .* 30 messages/);

@@ -99,7 +99,8 @@ describe("streams that were lost together", () => {
     await story.backUp();
     const { directory } = story.server;
     const refused = await runRelight(directory, ["release", "--lost", incident, "-r", story.store.address]);
-    assert.deepEqual([refused.code, (await incidents(story)).length], [2, 2]);
+    // Each loss keeps its alarm: the two deletions and the purge.
+    assert.deepEqual([refused.code, (await incidents(story)).length], [2, 3]);
     const pasted = await pasteIntoShell(directory, commandsIn(refused.stderr).at(-1) ?? "", {});
     assert.equal(pasted.code, 0, refused.stderr + pasted.stderr);
     assert.match(await printed(story, "release", "--lost", incident), /of 1 stream \(3 messages\): \$G\/A/);

@@ -91,8 +91,8 @@ describe("a suggested command works when it is pasted", () => {
     await paste((await paste(release))[0]);
     assert.equal(await count("TWO_BEFORE"), 20);
     const listed = await typed(0, "undo");
-    const [_wayBack, held, earlier] = await paste(undo);
-    await paste(held);
+    const [_rollback, _holdSaved, releaseSaved, earlier] = await paste(undo);
+    await paste(releaseSaved);
     assert.deepEqual([await count("TWO"), earlier], [40, listed[1]]);
     assert.deepEqual(await typed(16, "backup", "--fail-until-released"), [undo, release]);
     await paste(earlier);

@@ -129,7 +129,10 @@ describe("relight undo --consumer", () => {
         /5 messages cannot be delivered[\s\S]*relight undo PURGED --at [\s\S]*Not restored \(still in a backup\):\n +PURGED: 25 messages/,
       );
       assert.match((await scene.relight(16, "backup", "PURGED")).stdout, /relight undo .*PURGED/);
-      assert.match((await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr, /consumers are .*ship/);
+      assert.match(
+        (await scene.relight(1, "undo", "PURGED", "--consumer", "shop")).stderr,
+        /Available consumers: .*ship/,
+      );
     },
   );
 });

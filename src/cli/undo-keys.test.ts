@@ -132,7 +132,7 @@ describe("relight undo of buckets and object stores", () => {
       await run(0, "undo", "OBJ_files", "--key", "*.pdf");
       assert.deepEqual([await store.contents(), await store.orphans()], [{ "b.pdf": "old b.pdf" }, []]);
 
-      assert.match(await run(0, "restore", "latest", "--if-exists", "merge", "--yes"), /Done in .* Stream "KV_plain"/);
+      assert.match(await run(0, "restore", "latest", "--if-exists", "merge", "--yes"), /Done in .* stream "KV_plain"/);
       assert.deepEqual(await kv.values(), { a: "old", b: "new" });
       assert.deepEqual(Object.keys(await store.contents()).sort(), ["a.txt", "b.pdf"]);
       assert.equal((await admin.api.streamInfo(kv.stream)).created, created);

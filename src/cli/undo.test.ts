@@ -117,7 +117,7 @@ describe("relight undo", () => {
     texts.push(...(await scene.publish(1)));
     assert.deepEqual(await scene.texts(), texts);
     const again = await run(...words);
-    assert.match(again.stdout, /^Stream "FROMDIR": no messages to restore\.\n\nRestored: none\n/);
+    assert.match(again.stdout, /^Target: .*\nStream "FROMDIR": no messages to restore\.\n\nRestored: none\n/);
     assert.equal(again.stderr, "");
   });
 });

@@ -93,13 +93,13 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await purgeStream(stage.nc, "JOBS");
       await stage.expect(0, "undo", "JOBS", "--yes");
       await work("JOBS", 5);
-      assert.equal((await summaryOf(3, "undo", "JOBS", "--yes")).unproven.reason, "restored");
+      assert.equal((await summaryOf(0, "undo", "JOBS", "--yes")).unproven.reason, "restored");
       await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
       assert.deepEqual(await stage.texts("JOBS"), jobs.slice(5));
 
       await purgeStream(stage.nc, "JOBS");
       await stage.expect(0, "backup");
-      const { unproven } = await summaryOf(3, "undo", "JOBS", "--yes");
+      const { unproven } = await summaryOf(0, "undo", "JOBS", "--yes");
       await stage.expect(0, "undo", "JOBS", "--yes", "--at", unproven.backup);
       assert.deepEqual(await stage.texts("JOBS"), jobs);
     });

@@ -107,7 +107,7 @@ describe("the surroundings of an undo", () => {
       await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
       await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
       const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
-      assert.match(said, /"ROLLING" reached max_msgs and evicted.*"LAST" has reached max_msgs_per_subject/s);
+      assert.match(said, /"ROLLING" reached max_msgs and evicted.*"LAST" reached max_msgs_per_subject and evicted/s);
     },
   );
 
@@ -380,10 +380,9 @@ describe("the surroundings of an undo", () => {
     await purgeStream(stage.nc, "Q");
     await stage.expect(0, "undo", "Q", "--append", "--yes");
     await purgeStream(stage.nc, "Q");
-    assert.doesNotMatch(
-      await stage.expect(3, "undo", "Q", "--append", "--dry-run"),
-      /Already restored by an earlier append/,
-    );
+    const plan = await stage.expect(0, "undo", "Q", "--append", "--dry-run");
+    assert.match(plan, /skipping 5 messages.*relight undo Q --at /s);
+    assert.doesNotMatch(plan, /Already restored by an earlier append/);
     await stage.expect(0, "undo", "Q", "--append", "--yes", "--to", moment);
     assert.deepEqual(await stage.texts("Q"), old);
   });

@@ -104,7 +104,7 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
     assert.ok(killed.killedAt, killed.stderr);
     const again = await new StageHost(stage, "second").start(job.task.command, stage.servers[1]?.url).ended;
     assert.equal(again.code, 0, again.stderr);
-    assert.match(again.stderr, /stored as site stage-2/);
+    assert.match(again.stderr, /\(site stage-2\)\. Using the backups of site stage\./);
   });
 
   it("SW-02: only opens a queue that was complete, so that no job is done twice", async () => {

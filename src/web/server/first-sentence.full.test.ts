@@ -35,7 +35,7 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     // Its server is the new one, which is empty.
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { server, repository } = story;
-    const lost = await LocalServer.start({ version: "2.15" });
+    await using lost = await LocalServer.start({ version: "2.15" });
     const { api, ...session } = await openTestSession(lost.url);
     const nc = api.connection;
     await createStream(nc, { name: "ARCHIVE", subjects: ["archive"] });
@@ -54,7 +54,7 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     const [port = 0] = await freePorts(1);
     const settings = [`server: ${lost.url}`, "repository: repository", `listen: ${port}`, "lose at most: 10s"];
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
-    await agent.says("drill", /all restored data matches the backup/);
+    await agent.says("drill", /^drill passed: restored 2 streams/);
     await sleep(dice.between(0, 8_000));
     const answer = await fetch(`http://127.0.0.1:${port}/api/overview`);
     const { at, headline } = (await answer.json()) as OverviewDocument;

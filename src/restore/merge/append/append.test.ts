@@ -121,7 +121,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         await stage.publish("WAS_HELD.new", "new", 1);
         assert.match(
           await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes"),
-          /consumer "work" will be deleted unless a client uses it within 60 min/,
+          /will delete consumer "work" after 60 min of inactivity/,
         );
         const { config } = await eventually(() => jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.WAS_HELD.work"));
         assert.partialDeepStrictEqual(config, own);

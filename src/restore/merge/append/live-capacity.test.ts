@@ -94,7 +94,7 @@ describe("an append to a stream that changes while the plan is shown", () => {
     const result = await scene.undo({ append: true, agree });
     assert.match(
       "error" in result ? result.error.message : "",
-      /filled up after the plan was created.*"SMALL" has reached max_msgs/,
+      /filled up after the plan was created.*"SMALL" reached max_msgs/,
     );
   });
 
