@@ -128,7 +128,7 @@ describe("the restore of a site", () => {
     await story.backUp();
     await site.addAccount("LATE");
     await site.wipe({ resolver: "memory" });
-    assert.match((await story.restore(3, "--yes")).stdout, /LATE\/ORDERS: .*no full resolver/);
+    assert.match((await story.restore(3, "--yes")).stdout, /LATE\/ORDERS: .*without a full resolver/);
     await awaitMessages(site, "SHOP/ORDERS", 2);
   });
 
