@@ -19,10 +19,15 @@ export const committedGapMs = 2_000;
  * Steps that the meta leader does not commit: after them, the next plan needs two probes with the full gap between
  * them.
  */
-const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
+const uncommittedKinds: ReadonlySet<PlanStep["kind"]> = new Set([
+  "back-up-first",
+  "salvage",
+  "step-down",
+  "meta-rescue",
+]);
 
 /** The gap that the two probes of the next plan need after this step. */
-export const gapAfter = ({ kind }: PlanStep): number => (uncommitted.has(kind) ? defaultGapMs : committedGapMs);
+export const gapAfter = ({ kind }: PlanStep): number => (uncommittedKinds.has(kind) ? defaultGapMs : committedGapMs);
 
 export interface Observers extends Pick<RecoveryRequest, "account" | "others" | "unopened" | "jwts" | "earlier"> {
   /** Undefined: only the account's own streams are visible. */
@@ -35,18 +40,18 @@ export interface Observers extends Pick<RecoveryRequest, "account" | "others" | 
  * Takes the probes of a recovery, one after the other. A cluster state consists of the newest probe and an older one.
  */
 export class ClusterObserver {
-  readonly #sight: Pick<ObserveOptions, "account" | "others" | "unopened" | "jwts" | "system">;
+  readonly #connections: Pick<ObserveOptions, "account" | "others" | "unopened" | "jwts" | "system">;
   readonly #options: RecoveryOptions;
-  readonly #ledger: string | undefined;
+  readonly #ledgerPath: string | undefined;
   readonly #history = new ProbeHistory();
   /** The probe that is being taken, and the one that starts after it. */
   #running: Promise<Probe> | undefined;
-  #next: Promise<Probe> | undefined;
+  #queued: Promise<Probe> | undefined;
 
   constructor({ account, others, unopened, jwts, system, earlier, ledger }: Observers, options: RecoveryOptions) {
-    this.#sight = { account: account?.api, others: others?.map(({ api }) => api), unopened, jwts, system };
+    this.#connections = { account: account?.api, others: others?.map(({ api }) => api), unopened, jwts, system };
     this.#options = options;
-    this.#ledger = ledger;
+    this.#ledgerPath = ledger;
     if (earlier) this.#history.add(earlier);
   }
 
@@ -60,37 +65,35 @@ export class ClusterObserver {
    * reason.
    */
   probe(): Promise<Probe> {
-    if (this.#running === undefined) return this.#begin();
-    const begin = (): Promise<Probe> => {
-      this.#next = undefined;
-      return this.#begin();
+    if (this.#running === undefined) return this.#startProbe();
+    const startQueued = (): Promise<Probe> => {
+      this.#queued = undefined;
+      return this.#startProbe();
     };
-    this.#next ??= this.#running.then(begin, begin);
-    return this.#next;
+    this.#queued ??= this.#running.then(startQueued, startQueued);
+    return this.#queued;
   }
 
-  #begin(): Promise<Probe> {
-    const running = this.#once().finally(() => {
+  #startProbe(): Promise<Probe> {
+    const running = this.#probeAndRecord().finally(() => {
       if (this.#running === running) this.#running = undefined;
     });
     this.#running = running;
     return running;
   }
 
-  async #once(): Promise<Probe> {
-    const { signal, clock } = this.#options;
-    const earlier = this.last;
-    const ledger = this.#ledger === undefined ? undefined : await readLedgerFile(this.#ledger);
-    const probe = await observeCluster({
-      ...this.#sight,
-      ledger,
-      earlier,
-      brief: earlier !== undefined,
-      signal,
-      clock,
-    });
+  async #probeAndRecord(): Promise<Probe> {
+    const probe = await this.queryServers();
     this.#history.add(probe);
     return probe;
+  }
+
+  /** The network part of {@link probe}. Tests replace it to script a cluster. */
+  async queryServers(): Promise<Probe> {
+    const { signal, clock } = this.#options;
+    const earlier = this.last;
+    const ledger = this.#ledgerPath === undefined ? undefined : await readLedgerFile(this.#ledgerPath);
+    return await observeCluster({ ...this.#connections, ledger, earlier, brief: earlier !== undefined, signal, clock });
   }
 
   /**
@@ -99,10 +102,10 @@ export class ClusterObserver {
    */
   async clusterState(gapMs = defaultGapMs): Promise<ClusterState> {
     const first = this.#history.first ?? (await this.probe());
-    const leftMs = (): number => Date.parse(first.takenAt) + gapMs - clockOf(this.#options).now();
-    if (leftMs() > 0) this.#options.onEvent?.({ kind: "looking", waitMs: leftMs() });
+    const remainingMs = (): number => Date.parse(first.takenAt) + gapMs - clockOf(this.#options).now();
+    if (remainingMs() > 0) this.#options.onEvent?.({ kind: "looking", waitMs: remainingMs() });
     // A timer can end 1 ms early. The first probe would then be too young to count.
-    while (leftMs() > 0) await pause(this.#options, leftMs());
+    while (remainingMs() > 0) await pause(this.#options, remainingMs());
     return this.#history.clusterState(await this.probe(), gapMs);
   }
 }

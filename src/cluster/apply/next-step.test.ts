@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { streamStep } from "../../../test/support/scripted-steps.ts";
 import {
   backup,
   before,
@@ -11,7 +12,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { type Allowances, needsConfirmation, nextRecoveryStep } from "./next-step.ts";
+import { type Allowances, isForServer, leftOf, needsConfirmation, nextRecoveryStep } from "./next-step.ts";
 
 const planOf = (situation: Situation): ClusterPlan => planCluster(sketchRequest(situation));
 const all: Allowances = { accounts: new Set(["APP"]), only: undefined, done: new Set(), declined: new Set() };
@@ -167,5 +168,116 @@ describe("the next step", () => {
     const step = planOf(dead).steps[0] ?? assert.fail();
     assert.ok(kinds.every((kind) => needsConfirmation({ ...step, kind })));
     assert.ok(!mild.some((kind) => needsConfirmation({ ...step, kind })));
+  });
+});
+
+describe("the choice among the steps of a plan", () => {
+  const choose = (steps: readonly PlanStep[], allowances: Partial<Allowances> = {}, outlook = "act") =>
+    nextRecoveryStep({ steps, outlook } as ClusterPlan, { ...all, ...allowances });
+  const blocker = (text: string, hint: string) => ({ code: "blocked", text, hint });
+  const failed = new Map([
+    ["APP/ONE", { step: "restore:APP/ONE", error: { code: "TIMEOUT", message: "", hint: "" } as const }],
+  ]);
+  const deleted = new Set(["APP/ONE"]);
+  const laterRestore = (...after: string[]) =>
+    streamStep("restore", "ONE", { after: ["restore:APP/ORIGIN", ...after] });
+
+  it("takes no step while the plan is on hold", () => {
+    assert.equal(choose([streamStep("restore")], { deleted }, "hold").step, null);
+  });
+
+  it("reports manual and blocked steps, with each hint once", () => {
+    const blockers = [blocker("a", "Do A."), blocker("b", "Do B."), blocker("c", "Do A.")];
+    const { step, left } = choose(
+      [streamStep("move", "ONE", { by: "operator" }), streamStep("restore", "ONE", { blockers })],
+      { deleted },
+    );
+    assert.deepEqual(
+      [step, left[0], left[1]?.hint],
+      [null, { step: "move:APP/ONE", text: "the reason", hint: "the reason" }, "Do A. Do B."],
+    );
+  });
+
+  it("waits only for waits that are due, and never for a returned server", () => {
+    const due = [streamStep("wait", "A"), streamStep("wait", "B", { waiting: true })];
+    const next = choose([
+      streamStep("wait", "C", { after: ["x"] }),
+      streamStep("wait", "D", { id: "returned:n3" }),
+      ...due,
+    ]);
+    assert.deepEqual([next.step, next.waits, next.left.map(({ step }) => step)], [null, due, ["wait:returned:n3"]]);
+    assert.deepEqual(
+      ["wait:server:n3", "wait:healed:n3"].map((id) => isForServer({ id })),
+      [true, false],
+    );
+    assert.deepEqual(leftOf(streamStep("wait")), {
+      step: "wait:APP/ONE",
+      text: "the reason",
+      hint: "Rerun the command later.",
+    });
+  });
+
+  it("skips the transitive dependents of a failed step", () => {
+    const wait = streamStep("wait", "A", { after: ["other", "restore:APP/ONE"] });
+    const { left } = choose([streamStep("restore"), wait, streamStep("restore", "B", { after: [wait.id] })], {
+      failed,
+    });
+    assert.deepEqual(
+      left.map(({ text }) => text),
+      ['step "restore APP/B" was skipped because step "restore APP/ONE" failed'],
+    );
+  });
+
+  it("needs no account credentials for the system account's steps", () => {
+    for (const step of [
+      streamStep("move"),
+      streamStep("cancel-move"),
+      streamStep("evacuate", "", { target: { stream: null } }),
+    ]) {
+      assert.equal(choose([step], { accounts: new Set(), only: new Set([step.id]) }).step, step);
+    }
+  });
+
+  it("batches only steps of one kind, up to that kind's limit", () => {
+    for (const [kind, limit] of [
+      ["delete-stub", 16],
+      ["scale-up", 4],
+      ["scale-down", 1],
+      ["peer-remove", 1],
+    ] as const) {
+      const steps = Array.from({ length: 20 }, (_, index) => streamStep(kind, `S${index}`));
+      const { together, isOverdue } = choose(steps.toSpliced(1, 0, streamStep("move")));
+      assert.deepEqual([together, isOverdue], [steps.slice(1, limit), false]);
+    }
+  });
+
+  it("lets only backups, deletions and restores precede an overdue restore", () => {
+    for (const kind of ["back-up-first", "delete-stub", "restore"] as const) {
+      assert.equal(
+        id(choose([streamStep("scale-down", "A"), streamStep(kind, "B"), laterRestore()], { deleted }).step),
+        `${kind}:APP/B`,
+      );
+    }
+  });
+
+  it("does not bring a restore forward past its own prerequisites or restrictions", () => {
+    const overdue = (steps: readonly PlanStep[], allowances: Partial<Allowances> = {}) =>
+      id(choose(steps, { deleted, ...allowances }).step);
+    assert.equal(overdue([laterRestore("delete-stub:APP/ONE2")]), "restore:APP/ONE");
+    assert.equal(overdue([laterRestore("delete-stub:APP/ONE")]), null);
+    assert.equal(overdue([laterRestore("add-node:C")]), null);
+    assert.equal(overdue([laterRestore(), streamStep("wait", "A", { id: "restore:APP/A" })]), null);
+    assert.equal(overdue([laterRestore()], { failed }), null);
+    assert.equal(overdue([laterRestore()], { only: new Set() }), null);
+    assert.equal(overdue([laterRestore()], { deleted: new Set(["OTHER/ONE"]) }), null);
+    assert.equal(overdue([streamStep("delete-stub", "ONE", { after: ["x"] })]), null);
+  });
+
+  it("requires confirmation of a merge and of moving consumers", () => {
+    const kinds = ["restore", "restore-consumers", "move"] as const;
+    assert.deepEqual(
+      kinds.map((kind) => needsConfirmation(streamStep(kind, "ONE", { arguments: { newer: "follow" } }))),
+      [true, true, false],
+    );
   });
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { moveStream } from "./move-stream.ts";
 import type { StepContext } from "./step-context.ts";
@@ -36,6 +37,7 @@ describe("moving a stream through a second replica", () => {
       step: { id: "move", target: { account: "APP", server: "old", stream: "ONE" } },
       view: { rules: { movesResetConsumers: true } },
       account: { api },
+      clock: new SleeplessClock(),
       say: () => {},
     } as unknown as StepContext);
     assert.equal(group.kept, "old");
