@@ -97,14 +97,7 @@ const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) =>
       "Recover the other replicas first. Otherwise, the new replicas could elect a leader that has no data.",
     );
   }
-  const silent = serversOfKind(view, "silent", "gone").filter((one) => !(group ?? []).includes(one.name));
-  const drops =
-    view.rules.mayPickOfflinePeer && silent.length > 0
-      ? `. This nats-server version would choose an offline server (${nameList(silent.map((one) => one.name))})`
-      : view.rules.streamPeerRemoveDropsAnyway
-        ? ". This nats-server version would return an error but still remove the peer"
-        : "";
-  if (size > 1) requireCandidate(view, stream, block, drops);
+  if (size > 1) requireCandidate(view, stream, block, describeRemovalHazard(view, stream));
   return makeStep({
     kind: "peer-remove",
     id: `${key} ${server}`,
@@ -273,4 +266,17 @@ function lackingReplica({ replicas, leader }: StreamHealth): string | null {
   });
   if (odd === undefined || more.length > 0 || led.lost > 0) return null;
   return odd.state.lastSeq <= led.state.lastSeq && odd.state.messages <= led.state.messages ? odd.server : null;
+}
+
+/** What the server would do if a peer were removed although nothing can replace it. Empty if it would just refuse. */
+function describeRemovalHazard(view: View, { group }: StreamHealth): string {
+  const offline = serversOfKind(view, "silent", "gone")
+    .map(({ name }) => name)
+    .filter((name) => !group?.includes(name));
+  if (view.rules.mayPickOfflinePeer && offline.length > 0) {
+    return `. This nats-server version would choose an offline server (${nameList(offline)})`;
+  }
+  return view.rules.streamPeerRemoveDropsAnyway
+    ? ". This nats-server version would return an error but still remove the peer"
+    : "";
 }

@@ -63,7 +63,7 @@ export async function removeServer(
   const { server: word, force } = request;
   const words: OperatorWords = { ...request.words, gone: [word] };
   const observer = new ClusterObserver(request, options);
-  const { planned, plan } = await judge(options, request, words, observer);
+  const { planned, plan } = await probeAndPlan(options, request, words, observer);
   const removal = judgeServerRemoval(word, planned, plan);
   const { server, step, blockers, absolute, fates } = removal;
   const forced = force && blockers.length > 0 && !absolute;
@@ -83,7 +83,7 @@ export async function removeServer(
     audit: null,
     ...more,
   });
-  if (server === null) throw unknown(word, planned);
+  if (server === null) throw unknownServerError(word, planned);
   if (step === null && blockers.length === 0) {
     return outcome("nothing", `${server.name} is not a member of the meta group.`);
   }
@@ -98,12 +98,14 @@ export async function removeServer(
   const checks = manualChecks(step, plan, viewOf(planned));
   if (forced) {
     const { record, error } = await forceRemoval(request, { step, planned }, observer, options);
-    const summary =
-      error === null ? `Removed ${server.name} (verified in ${record.seconds.toFixed(1)} s).` : `${error.message}.`;
-    return outcome(error === null ? "done" : error.code === "CANCELLED" ? "cancelled" : "failed", summary, {
+    if (error !== null) {
+      return outcome(error.code === "CANCELLED" ? "cancelled" : "failed", `${error.message}.`, { record, audit });
+    }
+    const left = [...checks.map(checkText), ...describeRemainingSteps(plan, null, step, request)];
+    return outcome("done", `Removed ${server.name} (verified in ${record.seconds.toFixed(1)} s).`, {
       record,
       audit,
-      left: error === null ? [...checks.map(checkText), ...leftOf(plan, null, step, request)] : [],
+      left,
     });
   }
   const { earlier } = planned.clusterState;
@@ -114,32 +116,34 @@ export async function removeServer(
     options,
   );
   const record = recovered.steps.findLast(({ id }) => id === step.id) ?? null;
-  const gone = record?.state === "done";
-  // Only two probes after the removal show reliably what it left behind.
-  const afterwards = gone
-    ? (
-        await judge(
-          options,
-          { ...request, gapMs: afterwardsGapMs },
-          words,
-          new ClusterObserver({ ...request, earlier: undefined }, options),
-        )
-      ).plan
-    : recovered.plan;
-  const stepsLeft = leftOf(plan, afterwards, step, request);
+  const afterwards = record?.state === "done" ? await planAfterRemoval(options, request, words) : recovered.plan;
+  const stepsLeft = describeRemainingSteps(plan, afterwards, step, request);
   // The recovery has taken its checks out of the ledger, so no later run shows them.
-  const taken = new Set([...(planned.ledger.checks ?? []), ...checks].map((one) => one.step));
-  const left = [...recovered.left.filter((one) => taken.has(one.step ?? "")).map(checkText), ...stepsLeft];
+  const checkIds = new Set([...(planned.ledger.checks ?? []), ...checks].map((check) => check.step));
+  const left = [...recovered.left.filter((check) => checkIds.has(check.step ?? "")).map(checkText), ...stepsLeft];
   if (record === null) return outcome("refused", `${server.name} was not removed: ${recovered.summary}`, { left });
   if (recovered.status === "cancelled") return outcome("cancelled", recovered.summary, { record, left, audit });
   if (record.state !== "done") return outcome("failed", `${record.error?.message}.`, { record, left, audit });
-  const whole =
+  const healthyStreamsText =
     stepsLeft.length === 0 && removal.lost.length === 0 ? "All affected streams" : "The affected replicated streams";
   // A lost stream with a backup is still to be restored. One without was released.
   const released = stepsLeft.length === 0 && removal.lost.length > 0;
-  const given = released ? ` Data loss accepted with ${Flag.allowLoss}: ${shortNameList(removal.lost)}.` : "";
-  const summary = `Removed ${server.name} (verified in ${record.seconds.toFixed(1)} s). ${whole} are healthy.${given}`;
+  const acceptedLossText = released
+    ? ` Data loss accepted with ${Flag.allowLoss}: ${shortNameList(removal.lost)}.`
+    : "";
+  const summary = `Removed ${server.name} (verified in ${record.seconds.toFixed(1)} s). ${healthyStreamsText} are healthy.${acceptedLossText}`;
   return outcome("done", summary, { record, left, audit });
+}
+
+/** Uses a new observer, because only two probes after the removal show reliably what it left behind. */
+async function planAfterRemoval(
+  options: RecoveryOptions,
+  request: RemoveServerRequest,
+  words: OperatorWords,
+): Promise<ClusterPlan> {
+  const observer = new ClusterObserver({ ...request, earlier: undefined }, options);
+  const { plan } = await probeAndPlan(options, { ...request, gapMs: afterwardsGapMs }, words, observer);
+  return plan;
 }
 
 const checkText = ({ text, hint }: LeftOver): string => `${text}. ${hint}`;
@@ -148,15 +152,15 @@ const checkText = ({ text, hint }: LeftOver): string => `${text}. ${hint}`;
  * The remaining steps, and the command that carries them out. Includes the restores of the earlier plan: the empty
  * streams that replace the lost ones may appear only seconds later.
  */
-function leftOf(
+function describeRemainingSteps(
   before: ClusterPlan,
   afterwards: ClusterPlan | null,
   { id, target }: PlanStep,
   { backups = [], repository, words }: RemoveServerRequest,
 ): readonly string[] {
   const lost = before.steps.filter(({ kind }) => kind === "delete-stub" || kind === "restore");
-  const all = new Map([...lost, ...(afterwards?.steps ?? [])].map((one) => [one.id, one]));
-  const steps = [...all.values()].filter((one) => one.kind !== "wait" && one.id !== id);
+  const all = new Map([...lost, ...(afterwards?.steps ?? [])].map((step) => [step.id, step]));
+  const steps = [...all.values()].filter((step) => step.kind !== "wait" && step.id !== id);
   if (steps.length === 0) return [];
   return [
     ...steps.map(({ kind, why }) => `${kind}: ${why}`),
@@ -165,41 +169,42 @@ function leftOf(
   ];
 }
 
-async function judge(
+async function probeAndPlan(
   context: Context,
   request: RemoveServerRequest,
   words: OperatorWords,
   observer: ClusterObserver,
 ): Promise<{ readonly planned: PlanRequest; readonly plan: ClusterPlan }> {
   const { ledger: path, server: word, gapMs = defaultGapMs } = request;
-  const found = await findBackups(request.backups ?? [], request.repository);
+  const foundBackups = await findBackups(request.backups ?? [], request.repository);
   const first = observer.last ?? (await observer.probe());
-  const asked = { words, thresholds: defaultThresholds };
+  const settings = { words, thresholds: defaultThresholds };
   // Reports an unknown server before the wait for the second probe.
-  const known = (await readLedgerFile(path)) ?? emptyLedger;
-  const once: PlanRequest = {
-    ...asked,
+  const storedLedger = (await readLedgerFile(path)) ?? emptyLedger;
+  const firstInput: PlanRequest = {
+    ...settings,
     clusterState: clusterStateOf(first),
-    ledger: known,
+    ledger: storedLedger,
     backups: [],
     now: first.takenAt,
   };
-  if (judgeServerRemoval(word, once, planCluster(once)).server === null) throw unknown(word, once);
+  if (judgeServerRemoval(word, firstInput, planCluster(firstInput)).server === null)
+    throw unknownServerError(word, firstInput);
   let clusterState = await observer.clusterState(gapMs);
   // Servers on a busy machine may answer too late for a probe.
   for (let probes = 0; probes < 3 && isMetaSilent(clusterState); probes++)
     clusterState = await observer.clusterState(gapMs);
   const ledger = await mergeLedgerFile(path, clusterState);
-  const { backups } = await usableBackups(found, clusterState.later);
-  const planned: PlanRequest = { ...asked, clusterState, ledger, backups, now: timestamp(context) };
+  const { backups } = await usableBackups(foundBackups, clusterState.later);
+  const planned: PlanRequest = { ...settings, clusterState, ledger, backups, now: timestamp(context) };
   return { planned, plan: planCluster(planned) };
 }
 
-const passing: ReadonlySet<UnknownReason> = new Set(["no-answer", "not-told"]);
+const transientReasons: ReadonlySet<UnknownReason> = new Set(["no-answer", "not-told"]);
 const isMetaSilent = ({ earlier, later }: ClusterState): boolean =>
-  [earlier, later].some((probe) => probe !== null && isUnknown(probe.meta) && passing.has(probe.meta.unseen));
+  [earlier, later].some((probe) => probe !== null && isUnknown(probe.meta) && transientReasons.has(probe.meta.unseen));
 
-function unknown(word: string, { clusterState, ledger }: PlanRequest): RelightError {
+function unknownServerError(word: string, { clusterState, ledger }: PlanRequest): RelightError {
   const names = [...new Set([...clusterState.later.servers, ...ledger.servers].map(({ name }) => name))].sort();
   return new RelightError("USAGE", `server ${word} not found in this cluster`, {
     hint: `Known servers: ${names.join(", ")}.`,

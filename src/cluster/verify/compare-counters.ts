@@ -68,12 +68,13 @@ function judgeReplica(
     counters.push("is online but has no replica of the stream");
   }
   const settled = isAbreast(stream, server) && (!own || !leader || isLikeLeader(own, leader));
+  const verdictIfUndamaged = own && settled ? "proven" : "unproven";
   const counted = own
     ? { messages: own.state.messages, firstSeq: own.state.firstSeq, lastSeq: own.state.lastSeq }
     : null;
   return {
     server,
-    verdict: counters.length > 0 ? "damaged" : own && settled ? "proven" : "unproven",
+    verdict: counters.length > 0 ? "damaged" : verdictIfUndamaged,
     counted,
     read: null,
     unreadable: [],

@@ -88,7 +88,8 @@ const told = (block: string) => ({ subject: new Uint8Array(), headers: Buffer.fr
 /** 204: the end of the batch. 404: this replica finds no further message, but there may be some. */
 function endOf(code: number, received: number): Fetched["end"] {
   if (code === 404) return "empty";
-  return code === 204 ? (received > 0 ? "full" : "empty") : "gone";
+  if (code !== 204) return "gone";
+  return received > 0 ? "full" : "empty";
 }
 
 /** One server's trace of a message, as far as it is needed. Source: nats-server `server/msgtrace.go`. */

@@ -213,7 +213,8 @@ function judgeReplica(
   }
   const bad = unreadable.count + lacks.count + unlike.count + counters.length > 0;
   // A replica that was read in full and matches the others is proven, even if its counters changed.
-  const verdict: Verdict = bad ? "damaged" : stream.sampled ? counted.verdict : "proven";
+  const verdictIfUndamaged = stream.sampled ? counted.verdict : "proven";
+  const verdict: Verdict = bad ? "damaged" : verdictIfUndamaged;
   return {
     ...counted,
     verdict,

@@ -110,7 +110,8 @@ const nearlySafe: fc.Arbitrary<Situation> = fc
         const living = peers.filter((peer) => !dead.includes(peer));
         if (living.length === 0) return unanswered(name);
         const marks = peers.map((peer) => {
-          const mark = dead.includes(peer) ? "x" : behind && peer === living[1] ? "~" : "+";
+          if (dead.includes(peer)) return `x${peer}` as const;
+          const mark = behind && peer === living[1] ? "~" : "+";
           return `${mark}${peer}` as const;
         });
         const leader = led && living.length * 2 > peers.length ? (living[0] ?? null) : null;

@@ -61,7 +61,7 @@ export type ReservationCode =
   | "baseline";
 
 /** The only kinds of steps that are ever done unattended, even if a plan marks others as safe. */
-const kinds: ReadonlySet<PlanStep["kind"]> = new Set([
+const unattendedKinds: ReadonlySet<PlanStep["kind"]> = new Set([
   "wait",
   "back-up-first",
   "peer-remove",
@@ -70,7 +70,7 @@ const kinds: ReadonlySet<PlanStep["kind"]> = new Set([
 ]);
 
 /** How many living members the meta group must keep: with two, the next failure would cost the quorum. */
-const leastMembers = 3;
+const minMembers = 3;
 
 /** The longest time between the last probe at an R1 stream and the last answer of its server, in ms. */
 const baselineMs = 30_000;
@@ -87,13 +87,13 @@ export function mayActUnattended(question: UnattendedQuestion): Unattended {
   if (plan.outlook !== "act" && plan.outlook !== "blocked") return { may: false, reasons: [nothing] };
   const changes = plan.steps.filter(({ kind }) => kind !== "wait");
   const removals = changes.filter(({ kind }) => kind === "peer-remove");
-  const goesOn = begun.size > 0 && removals.length === 0 && changes.every(({ id }) => begun.has(id));
+  const isContinuation = begun.size > 0 && removals.length === 0 && changes.every(({ id }) => begun.has(id));
   const reasons = [
     ...(plan.steps.some(({ state, by }) => state === "ready" && by === "relight") ? [] : [nothing]),
     ...plan.steps.flatMap((step) => stepReservations(step, view)),
     ...clusterReservations(view),
   ];
-  if (goesOn) return verdict([...reasons, ...troubles(question, null), ...otherServers(view, null)]);
+  if (isContinuation) return verdict([...reasons, ...troubles(question, null), ...otherServers(view, null)]);
   const [removal] = removals;
   const name = removal?.target.server ?? null;
   const dead = name === null ? undefined : view.servers.get(name);
@@ -115,8 +115,8 @@ export function mayActUnattended(question: UnattendedQuestion): Unattended {
 }
 
 function verdict(reasons: readonly Reservation[]): Unattended {
-  const once = new Map(reasons.map((one) => [`${one.code} ${one.text}`, one]));
-  return { may: reasons.length === 0, reasons: [...once.values()] };
+  const distinct = new Map(reasons.map((reason) => [`${reason.code} ${reason.text}`, reason]));
+  return { may: reasons.length === 0, reasons: [...distinct.values()] };
 }
 
 function stepReservations(step: PlanStep, { request }: View): readonly Reservation[] {
@@ -128,27 +128,27 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
   const foreign = target.stream !== null && ![account, ...others].includes(target.account ?? "");
   if (foreign)
     return [{ code: "account", text: `step "${stepLabel(id)}" requires credentials for account ${target.account}` }];
-  return safe && kinds.has(kind)
+  return safe && unattendedKinds.has(kind)
     ? []
     : [{ code: "step-not-safe", text: `step "${stepLabel(id)}" requires confirmation` }];
 }
 
 function clusterReservations({ meta, inventoryComplete, request }: View): readonly Reservation[] {
-  const found: Reservation[] = [];
+  const reservations: Reservation[] = [];
   const earlier = request.clusterState.earlier?.accounts ?? [];
   if (!inventoryComplete || !earlier.every(({ inventory }) => isKnown(inventory))) {
-    found.push({ code: "inventory", text: "the stream list is incomplete for at least one account" });
+    reservations.push({ code: "inventory", text: "the stream list is incomplete for at least one account" });
   }
-  if (meta.kind !== "led") found.push({ code: "meta-group", text: meta.why });
+  if (meta.kind !== "led") reservations.push({ code: "meta-group", text: meta.why });
   else if (meta.rescue)
-    found.push({ code: "meta-group", text: "the meta group is running with a reduced quorum after a rescue" });
+    reservations.push({ code: "meta-group", text: "the meta group is running with a reduced quorum after a rescue" });
   else if (meta.living.length < meta.quorum) {
-    found.push({
+    reservations.push({
       code: "meta-group",
       text: `only ${meta.living.length} of ${meta.size} meta group members are responding`,
     });
   }
-  return found;
+  return reservations;
 }
 
 /**
@@ -161,27 +161,30 @@ function otherServers(view: View, dead: ServerHealth | null): readonly Reservati
     const counts =
       member || kind === "starting" || kind === "contradicted" || (kind === "disabled" && removedAt !== null);
     if (!counts) return [];
-    const state =
-      kind === "starting" ? "is not ready yet" : kind === "disabled" ? "has JetStream disabled" : "is not responding";
-    return [{ code: "other-server", text: `${name} ${state}` }];
+    return [{ code: "other-server", text: `${name} ${describeServerProblem(kind)}` }];
   });
+}
+
+function describeServerProblem(kind: ServerHealth["kind"]): string {
+  if (kind === "starting") return "is not ready yet";
+  return kind === "disabled" ? "has JetStream disabled" : "is not responding";
 }
 
 /** Streams and consumers with a trouble besides the dead server, or that may lose something by its removal. */
 function troubles({ view, begun }: UnattendedQuestion, dead: ServerHealth | null): readonly Reservation[] {
-  const found: Reservation[] = [];
-  const say = (text: string): void => void found.push({ code: "stream-trouble", text });
+  const reservations: Reservation[] = [];
+  const say = (text: string): void => void reservations.push({ code: "stream-trouble", text });
   for (const stream of view.streams) {
     const { key, kind, moving } = stream;
     // A stream may be missing, empty or incomplete until its restore is done.
     if (dead === null && begun.has(`restore:${key}`)) continue;
     if (moving) say(`${key} is being moved`);
     if (dead === null || !stream.group?.includes(dead.name)) {
-      if (kind !== "whole") say(`${key} is ${words[kind]}`);
+      if (kind !== "whole") say(`${key} is ${healthLabels[kind]}`);
       continue;
     }
     if (kind === "lost" && stream.group.length === 1) continue;
-    if (kind !== "degraded" || stream.dead.length !== 1) say(`${key} is ${words[kind]}`);
+    if (kind !== "degraded" || stream.dead.length !== 1) say(`${key} is ${healthLabels[kind]}`);
     for (const { name } of stream.peers.filter(isBehind)) {
       if (name !== dead.name) say(`the replica of ${key} on ${name} is lagging`);
     }
@@ -191,12 +194,12 @@ function troubles({ view, begun }: UnattendedQuestion, dead: ServerHealth | null
   }
   for (const { text, account, stream } of view.regressions) {
     if (dead === null && begun.has(`restore:${streamKey(account, stream)}`)) continue;
-    found.push({ code: "signs-of-loss", text });
+    reservations.push({ code: "signs-of-loss", text });
   }
-  return found;
+  return reservations;
 }
 
-const words: Readonly<Record<StreamHealth["kind"], string>> = {
+const healthLabels: Readonly<Record<StreamHealth["kind"], string>> = {
   whole: "healthy",
   behind: "waiting for a lagging replica",
   short: "under-replicated",
@@ -223,7 +226,7 @@ function consumersAtRisk(view: View, stream: StreamHealth, server: string): read
 
 /** R1 streams that the watch did not see shortly before their server died. */
 function baselines({ view, contacts }: UnattendedQuestion, dead: ServerHealth): readonly Reservation[] {
-  const found: Reservation[] = [];
+  const reservations: Reservation[] = [];
   const answeredAt = contacts.servers.get(dead.name)?.answeredAt;
   for (const { key, group, kind } of view.streams) {
     if (kind !== "lost" || !group?.includes(dead.name)) continue;
@@ -231,38 +234,41 @@ function baselines({ view, contacts }: UnattendedQuestion, dead: ServerHealth): 
     const close =
       answeredAt != null && countersAt != null && Date.parse(answeredAt) - Date.parse(countersAt) <= baselineMs;
     if (close) continue;
-    found.push({ code: "baseline", text: `the state of ${key} was not recorded shortly before ${dead.name} failed` });
+    reservations.push({
+      code: "baseline",
+      text: `the state of ${key} was not recorded shortly before ${dead.name} failed`,
+    });
   }
-  return found;
+  return reservations;
 }
 
 /** Reasons to doubt that the server is dead, or that replacing it helps. */
 function deathReservations(question: UnattendedQuestion, dead: ServerHealth): readonly Reservation[] {
   const { view, contacts, signsOfLife } = question;
   const { name } = dead;
-  const found: Reservation[] = [];
+  const reservations: Reservation[] = [];
   const { goneAfterMs } = view.request.thresholds;
   const seen = contacts.servers.get(name);
   if (seen?.answeredAt == null) {
-    found.push({ code: "not-seen-dying", text: `${name} has not responded since the watch started` });
+    reservations.push({ code: "not-seen-dying", text: `${name} has not responded since the watch started` });
   }
   const silentMs = seen?.silentSince == null ? 0 : Date.parse(view.request.now) - Date.parse(seen.silentSince);
   if (silentMs < goneAfterMs) {
     const text = `waiting until ${name} has been unreachable for ${Math.round(goneAfterMs / 1000)} s continuously`;
-    found.push({ code: "not-silent-enough", text });
+    reservations.push({ code: "not-silent-enough", text });
   }
   if (dead.kind !== "gone" || !dead.offline || dead.byWord) {
-    found.push({ code: "not-seen-dying", text: `the cluster has not marked ${name} as offline` });
+    reservations.push({ code: "not-seen-dying", text: `the cluster has not marked ${name} as offline` });
   }
   const sign = signsOfLife.get(name);
-  if (sign !== undefined) found.push({ code: "runs", text: `${name} may still be running: ${sign}` });
+  if (sign !== undefined) reservations.push({ code: "runs", text: `${name} may still be running: ${sign}` });
   const left = view.meta.living.filter((member) => member !== name).length;
-  if (left < leastMembers) {
-    const text = `removing ${name} would leave ${left} responding meta group members (minimum: ${leastMembers})`;
-    found.push({ code: "no-spare", text });
+  if (left < minMembers) {
+    const text = `removing ${name} would leave ${left} responding meta group members (minimum: ${minMembers})`;
+    reservations.push({ code: "no-spare", text });
   }
   if (!view.streams.some(({ group }) => group?.includes(name))) {
-    found.push({ code: "no-replacement", text: `no stream has a replica on ${name}` });
+    reservations.push({ code: "no-replacement", text: `no stream has a replica on ${name}` });
   }
-  return found;
+  return reservations;
 }
