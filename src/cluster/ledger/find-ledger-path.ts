@@ -9,17 +9,17 @@ import { readLedgerFile } from "./ledger-file.ts";
  * this one: clusters joined by gateways share one meta group, so they need one ledger and one lock. Throws FILE_SYSTEM.
  */
 export async function findLedgerPath(cluster: string, environment: NodeJS.ProcessEnv = process.env): Promise<string> {
-  const own = defaultLedgerPath(cluster, environment);
-  const files = await readdir(dirname(own)).catch((): string[] => []);
-  if (files.includes(basename(own))) return own;
+  const defaultPath = defaultLedgerPath(cluster, environment);
+  const files = await readdir(dirname(defaultPath)).catch((): string[] => []);
+  if (files.includes(basename(defaultPath))) return defaultPath;
   for (const file of files.filter((name) => name.endsWith(".json")).sort()) {
-    const path = join(dirname(own), file);
-    if (await knows(path, cluster)) return path;
+    const path = join(dirname(defaultPath), file);
+    if (await listsCluster(path, cluster)) return path;
   }
-  return own;
+  return defaultPath;
 }
 
-async function knows(path: string, cluster: string): Promise<boolean> {
+async function listsCluster(path: string, cluster: string): Promise<boolean> {
   try {
     const ledger = await readLedgerFile(path);
     return ledger?.servers.some((server) => server.cluster === cluster) ?? false;
@@ -36,7 +36,7 @@ async function knows(path: string, cluster: string): Promise<boolean> {
  */
 function defaultLedgerPath(cluster: string, environment: NodeJS.ProcessEnv = process.env): string {
   // A cluster's name may have any character. Those that a file name cannot have are written as codes.
-  const name = cluster.replace(/[^A-Za-z0-9._-]|^\./g, (sign) => `%${sign.codePointAt(0)?.toString(16)}`);
+  const name = cluster.replace(/[^A-Za-z0-9._-]|^\./g, (character) => `%${character.codePointAt(0)?.toString(16)}`);
   return join(stateDirectory(environment), "clusters", `${name}.json`);
 }
 
@@ -54,11 +54,11 @@ interface RecoveryPlaces {
  * For "clusters/prod.json": "clusters/prod.audit.jsonl", "clusters/prod.backups" and so on. Pure.
  */
 export function recoveryPlaces(ledger: string): RecoveryPlaces {
-  const front = ledger.replace(/\.json$/, "");
+  const stem = ledger.replace(/\.json$/, "");
   return {
-    audit: `${front}.audit.jsonl`,
-    newBackups: `${front}.backups`,
-    fetched: `${front}.fetched`,
-    lock: `${front}.apply.lock`,
+    audit: `${stem}.audit.jsonl`,
+    newBackups: `${stem}.backups`,
+    fetched: `${stem}.fetched`,
+    lock: `${stem}.apply.lock`,
   };
 }

@@ -8,9 +8,9 @@ import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { fileSystemError, syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { acceptStreams } from "../state/accept-streams.ts";
-import type { ClusterState } from "../state/cluster-state.ts";
+import type { ClusterState, ObservedServer, Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
+import { emptyLedger, type Ledger, type LedgerServer, streamKey } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { isSameStream } from "../state/stream-identity.ts";
 
@@ -36,7 +36,7 @@ export async function readLedgerFile(path: string): Promise<Ledger | undefined> 
 }
 
 /**
- * Changes a ledger file under a lock. Reads the file again first, and replaces it as a whole or not at all. Throws
+ * Changes a ledger file under a lock. Reads the file again first, and replaces it atomically. Throws
  * USAGE, LOCKED, FILE_SYSTEM, and what `change` throws.
  */
 export async function changeLedgerFile(path: string, change: (ledger: Ledger) => Ledger): Promise<Ledger> {
@@ -68,10 +68,10 @@ export function mergeLedgerFile(
   inBackups: readonly string[] = [],
   isLost?: (key: string) => boolean,
 ): Promise<Ledger> {
-  return changeLedgerFile(path, (known) => {
-    refuseForeignLedger(path, known, clusterState, isLost);
+  return changeLedgerFile(path, (ledger) => {
+    refuseForeignLedger(path, ledger, clusterState, isLost);
     return mergeLedger(
-      accept.length === 0 ? known : acceptStreams(known, accept, clusterState.later, inBackups),
+      accept.length === 0 ? ledger : acceptStreams(ledger, accept, clusterState.later, inBackups),
       clusterState,
     );
   });
@@ -84,44 +84,50 @@ export function mergeLedgerFile(
  */
 export function refuseForeignLedger(
   path: string,
-  { servers: all, streams }: Ledger,
+  ledger: Ledger,
   { later }: ClusterState,
   isLost?: (key: string) => boolean,
 ): void {
+  requireCommonServer(path, ledger, later);
+  requireCommonStream(path, ledger, later, isLost);
+}
+
+function requireCommonServer(path: string, ledger: Ledger, probe: Probe): void {
   // A ledger that was taken over from a recovery may know only the servers that it removed.
-  const servers = all.filter(({ removedAt }) => removedAt == null);
-  const seen = later.servers.filter(({ answers }) => isKnown(answers));
-  if (servers.length > 0 && seen.length > 0) {
-    const shared = seen.some(({ name, cluster }) =>
-      servers.some(
-        (one) => one.name === name && (one.cluster === null || !isKnown(cluster) || one.cluster === cluster),
-      ),
-    );
-    if (!shared) {
-      throw new RelightError(
-        "USAGE",
-        `cluster ledger ${path} belongs to another cluster (servers: ${names(servers)})`,
-        {
-          hint:
-            `Use ${Flag.ledger} to specify a separate ledger for this cluster (servers: ${names(seen)}). ` +
-            "The file was not modified.",
-        },
-      );
-    }
-  }
-  const there = new Map(
-    later.accounts.flatMap((account) => account.streams).map((one) => [streamKey(one.account, one.name), one]),
-  );
-  const both = streams.flatMap((stream) => {
-    const key = streamKey(stream.account, stream.name);
-    const now = there.get(key);
-    if (stream.created === null || stream.deletedAt !== null || now === undefined || !isKnown(now.created)) return [];
-    return isSameStream(stream, now) ? [true] : stream.owed != null || isLost?.(key) ? [] : [false];
+  const recorded = ledger.servers.filter(({ removedAt }) => removedAt == null);
+  const observed = probe.servers.filter(({ answers }) => isKnown(answers));
+  if (recorded.length === 0 || observed.length === 0) return;
+  if (observed.some((server) => recorded.some((entry) => isSameServer(entry, server)))) return;
+  throw new RelightError("USAGE", `cluster ledger ${path} belongs to another cluster (servers: ${names(recorded)})`, {
+    hint:
+      `Use ${Flag.ledger} to specify a separate ledger for this cluster (servers: ${names(observed)}). ` +
+      "The file was not modified.",
   });
-  if (both.length < 2 || both.includes(true)) return;
+}
+
+function isSameServer(entry: LedgerServer, { name, cluster }: ObservedServer): boolean {
+  const mayBeSameCluster = entry.cluster === null || !isKnown(cluster) || entry.cluster === cluster;
+  return entry.name === name && mayBeSameCluster;
+}
+
+function requireCommonStream(path: string, ledger: Ledger, probe: Probe, isLost?: (key: string) => boolean): void {
+  const liveStreams = probe.accounts.flatMap((account) => account.streams);
+  const liveByKey = new Map(liveStreams.map((stream) => [streamKey(stream.account, stream.name), stream]));
+  let mismatches = 0;
+  for (const entry of ledger.streams) {
+    const key = streamKey(entry.account, entry.name);
+    const live = liveByKey.get(key);
+    const isComparable = entry.created !== null && entry.deletedAt === null && live && isKnown(live.created);
+    if (!isComparable) continue;
+    if (isSameStream(entry, live)) return;
+    const isExplainedByLoss = entry.owed != null || isLost?.(key);
+    if (!isExplainedByLoss) mismatches++;
+  }
+  // A single stream may simply have been recreated.
+  if (mismatches < 2) return;
   throw new RelightError(
     "USAGE",
-    `cluster ledger ${path} does not match this cluster: all ${both.length} streams with matching names have ` +
+    `cluster ledger ${path} does not match this cluster: all ${mismatches} streams with matching names have ` +
       "different creation times",
     {
       hint:

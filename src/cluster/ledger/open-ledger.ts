@@ -32,10 +32,15 @@ export async function openLedger(
   repository?: Repository,
 ): Promise<OpenedLedger> {
   const cluster = connection?.info?.cluster;
-  const path =
-    typeof choice === "string" ? choice : choice === false || !cluster ? null : await findLedgerPath(cluster);
+  const path = await resolveLedgerPath(choice, cluster);
   if (repository && cluster && path !== null) await takeOverFromRepository(repository, cluster, path);
   return { path, before: path === null ? undefined : await readLedgerFile(path) };
+}
+
+async function resolveLedgerPath(choice: LedgerChoice, cluster: string | undefined): Promise<string | null> {
+  if (typeof choice === "string") return choice;
+  if (choice === false || !cluster) return null;
+  return await findLedgerPath(cluster);
 }
 
 /** Adds to a ledger's file what other hosts and commands have seen and done. Throws like {@link takeOverLedger}. */
@@ -52,13 +57,12 @@ export async function checkLedger(choice: LedgerChoice): Promise<void> {
   if (typeof choice === "string") await readLedgerFile(choice);
 }
 
-/** The kind of its reports. */
-const clusterLedger = "cluster-ledger";
+const ledgerReportKind = "cluster-ledger";
 
-/** Has the repository keep a ledger in place of the last one. Throws what the repository throws. */
+/** Writes a ledger to the repository, then deletes the earlier ones. Throws what the repository throws. */
 export async function shareLedger(repository: Repository, ledger: Ledger): Promise<void> {
-  const before = await listReports(repository, clusterLedger);
-  await writeReport(repository, clusterLedger, ledger);
+  const before = await listReports(repository, ledgerReportKind);
+  await writeReport(repository, ledgerReportKind, ledger);
   await deleteSpare(
     repository.store,
     before.map(({ name, time }) => ({ name, modified: time })),
@@ -70,13 +74,13 @@ export async function shareLedger(repository: Repository, ledger: Ledger): Promi
  * is kept, and so are the open losses of both. Throws the errors of the repository and of `changeLedgerFile`.
  */
 export async function takeOverLedger(repository: Repository, cluster: string, path: string): Promise<void> {
-  const report = (await listReports(repository, clusterLedger)).at(-1);
+  const report = (await listReports(repository, ledgerReportKind)).at(-1);
   const shared = report && ((await readReport(repository, report)) as Ledger);
   if (!shared?.servers.some((server) => server.cluster === cluster)) return;
-  const adopted = (known: Ledger): Ledger => {
-    const isBetter = (known.updatedAt ?? "") < (shared.updatedAt ?? "") && pendingStreams(known).length === 0;
-    return withSharedLosses(isBetter ? shared : known, [known, shared]);
+  const adopt = (local: Ledger): Ledger => {
+    const canReplaceLocal = (local.updatedAt ?? "") < (shared.updatedAt ?? "") && pendingStreams(local).length === 0;
+    return withSharedLosses(canReplaceLocal ? shared : local, [local, shared]);
   };
   const before = await readLedgerFile(path);
-  if (before === undefined || !isDeepStrictEqual(adopted(before), before)) await changeLedgerFile(path, adopted);
+  if (before === undefined || !isDeepStrictEqual(adopt(before), before)) await changeLedgerFile(path, adopt);
 }

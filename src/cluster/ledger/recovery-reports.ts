@@ -31,7 +31,7 @@ export interface FoundReport extends RecoveryReport {
 export class RecoveryReports {
   readonly #repository: Repository;
   readonly #cluster: string;
-  readonly #read = new Map<string, RecoveryReport>();
+  readonly #cache = new Map<string, RecoveryReport>();
   /** Names of the reports that cannot be read. */
   readonly damaged = new Set<string>();
 
@@ -42,18 +42,18 @@ export class RecoveryReports {
 
   /** Oldest first, by their revision. Throws the store's errors. */
   async list(): Promise<readonly FoundReport[]> {
-    const found: FoundReport[] = [];
+    const reports: FoundReport[] = [];
     for (const { name } of await listReports(this.#repository, recoveryKind)) {
-      const report = this.#read.get(name) ?? (await this.#readIntact(name));
-      if (report?.ledger.servers.some(({ cluster }) => cluster === this.#cluster)) found.push({ ...report, name });
+      const report = this.#cache.get(name) ?? (await this.#readIntact(name));
+      if (report?.ledger.servers.some(({ cluster }) => cluster === this.#cluster)) reports.push({ ...report, name });
     }
-    return found.sort((a, b) => a.ledger.shared.revision - b.ledger.shared.revision);
+    return reports.sort((a, b) => a.ledger.shared.revision - b.ledger.shared.revision);
   }
 
   async #readIntact(name: string): Promise<RecoveryReport | undefined> {
     try {
       const report = (await readReport(this.#repository, { name })) as RecoveryReport;
-      this.#read.set(name, report);
+      this.#cache.set(name, report);
       return report;
     } catch (error) {
       if (isRelightError(error, "REPOSITORY_DAMAGED") || isWithheld(error)) this.damaged.add(name);
@@ -68,37 +68,37 @@ export class RecoveryReports {
  * of the store and of `changeLedgerFile`.
  */
 export async function takeOverRecovery(path: string, reports: RecoveryReports): Promise<RecoveryReport | undefined> {
-  const basis = (await readLedgerFile(path))?.shared?.id;
+  const baseReportId = (await readLedgerFile(path))?.shared?.id;
   const report = (await reports.list()).at(-1);
-  if (report === undefined || report.ledger.shared.id === basis) return report;
+  if (report === undefined || report.ledger.shared.id === baseReportId) return report;
   const { shared, streams } = report.ledger;
-  const other = { ...report.ledger, streams: streams.map((one) => onThisHost(one, report, path)) };
+  const remote = { ...report.ledger, streams: streams.map((stream) => onThisHost(stream, report, path)) };
   const isOpen = !report.hasEnded || shared.pending.length > 0;
-  await changeLedgerFile(path, (known) => {
+  await changeLedgerFile(path, (current) => {
     // A run on this host has written a later report meanwhile.
-    if (known.shared?.id !== basis) return known;
+    if (current.shared?.id !== baseReportId) return current;
     // Another repository knows nothing of the work that was shared in this one.
-    const own = known.shared?.repository === shared.repository ? known : { ...known, shared: undefined };
-    return { ...withSharedWork(own, other, { isOpen }), shared };
+    const local = current.shared?.repository === shared.repository ? current : { ...current, shared: undefined };
+    return { ...withSharedWork(local, remote, { isOpen }), shared };
   });
   return report;
 }
 
-/** An entry with the directories and the clock of this host. */
+/** Adapts another host's ledger entry to the directories and the clock of this host. */
 function onThisHost(stream: LedgerStream, { backups }: RecoveryReport, ledger: string): LedgerStream {
-  const here = (path: string): string =>
+  const toLocalPath = (path: string): string =>
     Object.hasOwn(backups, basename(path)) ? join(recoveryPlaces(ledger).newBackups, basename(path)) : path;
   const { owed, restoringAt } = stream;
   const now = currentDate().toISOString();
   return {
     ...stream,
-    // A time in the future would be waited for.
+    // Clock skew: the planner would wait for a time in the future.
     restoringAt: restoringAt !== null && restoringAt > now ? now : restoringAt,
     owed: owed
       ? {
           ...owed,
-          backup: here(owed.backup),
-          meanwhile: (owed.meanwhile ?? []).map((one) => ({ ...one, backup: here(one.backup) })),
+          backup: toLocalPath(owed.backup),
+          meanwhile: (owed.meanwhile ?? []).map((saved) => ({ ...saved, backup: toLocalPath(saved.backup) })),
         }
       : null,
   };

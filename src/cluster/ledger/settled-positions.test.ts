@@ -27,10 +27,13 @@ describe("a lost position in the ledger", () => {
     const reset = { ...stream, action: "append", undoes: [], movedConsumers: ["a"] };
     assert.deepEqual(stillLost({ restores: [{ ...reset, at: before(10_000) }] }), ["b"]);
     assert.deepEqual(stillLost({ restores: [{ ...reset, at: before(90_000) }] }), ["a", "b"]);
+    assert.deepEqual(stillLost({ restores: [{ ...reset, at: before(60_000) }] }), ["a", "b"]);
+    assert.deepEqual(stillLost({ restores: [{ ...reset, at: before(10_000), isElsewhere: true }] }), ["a", "b"]);
   });
 
   it("ends with a later release of the stream", () => {
     assert.deepEqual(stillLost({ releases: [{ ...stream, writtenAt: before(10_000) }] }), []);
     assert.deepEqual(stillLost({ releases: [{ ...stream, writtenAt: before(40_000) }] }), ["a", "b"]);
+    assert.deepEqual(stillLost({ releases: [{ ...stream, writtenAt: before(30_000) }, stream] }), ["a", "b"]);
   });
 });

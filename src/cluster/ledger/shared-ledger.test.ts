@@ -18,7 +18,8 @@ const ledgerOf = (updatedAt: string, ...streams: readonly string[]): Ledger => {
     known,
   );
 };
-const [earlier, later] = ["2026-12-18T10:00:00Z", "2026-12-18T11:00:00Z"] as const;
+const earlier = "2026-12-18T10:00:00Z";
+const later = "2026-12-18T11:00:00Z";
 
 describe("the ledger in a repository", () => {
   it("replaces an older one on another host, but none of another cluster, and none with pending restores", () =>

@@ -28,15 +28,20 @@ export interface SharedRecoveryOptions {
   readonly onWarning: (text: string) => void;
 }
 
-/** Keeps the pending work of a recovery in its repository, so that any host can finish it. */
+/**
+ * Replicates the pending work of a recovery to its repository, so that any host can finish it.
+ *
+ * Each change is written as a report with the next revision number, and older reports are then deleted. The reports also
+ * provide fencing: if the newest one is from another run, that run has taken over, and this one stops with LOCKED.
+ */
 export class SharedRecovery {
   readonly #options: SharedRecoveryOptions;
   readonly #reports: RecoveryReports;
   /** The report that the ledger is based on. */
-  #last: RecoveryReport | undefined;
+  #lastReport: RecoveryReport | undefined;
   /** The ids of the reports that this run has sent. One may have arrived although the store reported an error. */
-  readonly #sent = new Set<string>();
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #sentIds = new Set<string>();
+  #writeQueue: Promise<unknown> = Promise.resolve();
   /** The repository could not be written when the work began, so the work stays on this host. */
   #isLocal = false;
 
@@ -50,7 +55,7 @@ export class SharedRecovery {
     const shared = new SharedRecovery(options);
     const { repository, ledger } = options;
     const last = await takeOverRecovery(ledger, shared.#reports);
-    shared.#last = last;
+    shared.#lastReport = last;
     for (const path of backupsOf((await readLedgerFile(ledger)) ?? emptyLedger)) {
       const attachment = last?.backups[basename(path)];
       if (attachment && !existsSync(path)) await readAttachment(repository, attachment, path);
@@ -68,23 +73,28 @@ export class SharedRecovery {
    * over. Throws the repository's errors if it lists pending work, which would mislead the next host from now on.
    */
   share({ hasEnded = false } = {}): Promise<void> {
-    const written = this.#writing.then(() => this.#share(hasEnded));
-    this.#writing = written.catch(() => {});
+    const written = this.#writeQueue.then(() => this.#share(hasEnded));
+    this.#writeQueue = written.catch(() => {});
     return written;
   }
 
   async #share(hasEnded: boolean): Promise<void> {
     const ledger = await readLedgerFile(this.#options.ledger);
     if (ledger === undefined || this.#isLocal) return;
-    const isSame = recordedWork(ledger) === recordedWork(this.#last?.ledger ?? emptyLedger);
-    if (isSame && !(hasEnded && this.#last?.hasEnded === false)) return;
+    const isUnchanged = recordedWork(ledger) === recordedWork(this.#lastReport?.ledger ?? emptyLedger);
+    const mustRecordEnd = hasEnded && this.#lastReport?.hasEnded === false;
+    if (isUnchanged && !mustRecordEnd) return;
     try {
       await this.#write(ledger, hasEnded);
     } catch (error) {
-      if (isRelightError(error, "LOCKED") || pendingStreams(this.#last?.ledger ?? emptyLedger).length > 0) throw error;
+      const wouldLeaveStaleWork = pendingStreams(this.#lastReport?.ledger ?? emptyLedger).length > 0;
+      if (isRelightError(error, "LOCKED") || wouldLeaveStaleWork) throw error;
       // A repository that can only be read is no reason to leave a cluster down.
       this.#isLocal = true;
-      await changeLedgerFile(this.#options.ledger, (known) => ({ ...known, shared: this.#last?.ledger.shared }));
+      await changeLedgerFile(this.#options.ledger, (current) => ({
+        ...current,
+        shared: this.#lastReport?.ledger.shared,
+      }));
       this.#options.onWarning(
         "failed to write to the repository, so this recovery can only be resumed from this host: " +
           `${asRelightError(error).message}`,
@@ -94,9 +104,10 @@ export class SharedRecovery {
 
   async #write(ledger: Ledger, hasEnded: boolean): Promise<void> {
     const { repository } = this.#options;
-    const before = await this.#reports.list();
-    const newest = before.at(-1)?.ledger.shared;
-    if (newest && newest.id !== this.#last?.ledger.shared.id && !this.#sent.has(newest.id)) {
+    const olderReports = await this.#reports.list();
+    const newest = olderReports.at(-1)?.ledger.shared;
+    const isFenced = newest && newest.id !== this.#lastReport?.ledger.shared.id && !this.#sentIds.has(newest.id);
+    if (isFenced) {
       throw new RelightError("LOCKED", "another host has taken over the recovery of this cluster", {
         hint: "Wait for the recovery on the other host to finish. If it is no longer running, rerun this command.",
       });
@@ -108,36 +119,37 @@ export class SharedRecovery {
       pending: pendingStreams(ledger),
     };
     const report = { ledger: { ...ledger, shared }, hasEnded, backups: await this.#attach(ledger) };
-    // If this host dies right after the report, it must know that another one may have finished the work.
-    await changeLedgerFile(this.#options.ledger, (known) => {
-      const pending = [...new Set([...(known.shared?.pending ?? []), ...shared.pending])];
-      return { ...known, shared: { ...shared, id: known.shared?.id ?? "", pending } };
+    // Write ahead which work is shared. If this host crashes right after the report, its next run must know that
+    // another host may have finished that work.
+    await changeLedgerFile(this.#options.ledger, (current) => {
+      const pending = [...new Set([...(current.shared?.pending ?? []), ...shared.pending])];
+      return { ...current, shared: { ...shared, id: current.shared?.id ?? "", pending } };
     });
-    this.#sent.add(shared.id);
+    this.#sentIds.add(shared.id);
     await writeReport(repository, recoveryKind, report);
-    this.#last = report;
-    await changeLedgerFile(this.#options.ledger, (known) => ({ ...known, shared }));
+    this.#lastReport = report;
+    await changeLedgerFile(this.#options.ledger, (current) => ({ ...current, shared }));
     // Best effort: the next report deletes what stays.
-    await this.#delete(before, report).catch(() => {});
+    await this.#deleteSuperseded(olderReports, report).catch(() => {});
   }
 
   /** Stores the backups that exist only on this host, such as that of the messages in a stub. */
   async #attach(ledger: Ledger): Promise<RecoveryReport["backups"]> {
     const { repository, newBackups } = this.#options;
-    const own = [newBackups, recoveryPlaces(this.#options.ledger).newBackups].map((path) => resolve(path));
+    const localDirectories = [newBackups, recoveryPlaces(this.#options.ledger).newBackups].map((path) => resolve(path));
     const backups: Record<string, Attachment> = {};
-    for (const path of backupsOf(ledger).filter((one) => own.includes(dirname(resolve(one))))) {
-      const stored = this.#last?.backups[basename(path)];
+    for (const path of backupsOf(ledger).filter((backup) => localDirectories.includes(dirname(resolve(backup))))) {
+      const stored = this.#lastReport?.backups[basename(path)];
       if (stored || existsSync(path)) backups[basename(path)] = stored ?? (await writeAttachment(repository, path));
     }
     return backups;
   }
 
-  async #delete(reports: readonly FoundReport[], kept: RecoveryReport): Promise<void> {
+  async #deleteSuperseded(reports: readonly FoundReport[], kept: RecoveryReport): Promise<void> {
     const needed = new Set(objectsOf(kept));
     for (const report of reports) {
       const names = [...objectsOf(report).filter((name) => !needed.has(name)), report.name];
-      // A report stays as long as its objects, because only it names them.
+      // The report goes last, and only if its attachments are gone, because nothing else refers to them.
       for (const name of names) if (!(await tryDelete(this.#options.repository.store, name))) break;
     }
   }

@@ -1,3 +1,6 @@
+// Applies the restores and releases that a repository has recorded to the ledger. Otherwise a probe would mistake these
+// deliberate changes for data loss. A stream's "baseline" is its last known good state, which probes are compared with.
+
 import { isDeepStrictEqual } from "node:util";
 import type { Repository } from "../../repository/repository.ts";
 import { onlyPublishes, type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
@@ -35,10 +38,10 @@ export async function takeOverChanges(repository: Repository, path: string): Pro
 export function withChanges(ledger: Ledger, { releases, restores, backedUp }: RecordedChanges): Ledger {
   const releasesOf = Map.groupBy(releases, keyOf);
   const restoresOf = Map.groupBy(restores, keyOf);
-  const streams = ledger.streams.map((known) => {
-    const key = keyOf({ account: known.account, stream: known.name });
-    const released = withReleases(known, releasesOf.get(key) ?? [], backedUp.has(key));
-    const restore = restoresOf.get(key)?.findLast((one) => replacesBaseline(one, released));
+  const streams = ledger.streams.map((entry) => {
+    const key = keyOf({ account: entry.account, stream: entry.name });
+    const released = withReleases(entry, releasesOf.get(key) ?? [], backedUp.has(key));
+    const restore = restoresOf.get(key)?.findLast((record) => replacesBaseline(record, released));
     if (restore) return withRestore(released, restore);
     const isSettled = (consumer: LedgerConsumer): boolean =>
       isPositionSettled(consumer, releasesOf.get(key) ?? [], restoresOf.get(key) ?? []);
@@ -62,28 +65,28 @@ function isPositionSettled(
   return isMoved || isReleased;
 }
 
-/** Who releases a deleted stream says that it is gone on purpose. Who releases one that went back accepts that loss. */
-function withReleases(known: LedgerStream, releases: readonly Release[], isBackedUp: boolean): LedgerStream {
-  if (known.owed || known.goneOnRequestAt) return known;
-  if (!isBackedUp && releases.some(({ until }) => Date.parse(known.created ?? "") <= Date.parse(until)))
-    return { ...known, goneOnRequestAt: known.seenAt };
-  return releases.some(({ writtenAt }) => isAfterLoss(writtenAt, known)) ? withoutBaseline(known) : known;
+/** A release marks a deleted stream as deleted on purpose, and accepts the loss of a stream that was rolled back. */
+function withReleases(entry: LedgerStream, releases: readonly Release[], isBackedUp: boolean): LedgerStream {
+  if (entry.owed || entry.goneOnRequestAt) return entry;
+  const isCoveredByRelease = releases.some(({ until }) => Date.parse(entry.created ?? "") <= Date.parse(until));
+  if (!isBackedUp && isCoveredByRelease) return { ...entry, goneOnRequestAt: entry.seenAt };
+  return releases.some(({ writtenAt }) => isAfterLoss(writtenAt, entry)) ? withoutBaseline(entry) : entry;
 }
 
 const isAfterLoss = (time: string | undefined, { loss }: LedgerStream): boolean =>
   Date.parse(time ?? "") > Date.parse(loss?.until ?? "");
 
 /** A restore can leave a stream with less than before, and an undo can give messages new sequences. */
-function replacesBaseline(restore: RestoreRecord, known: LedgerStream): boolean {
-  if (restore.isElsewhere || isBeingRestored(known)) return false;
+function replacesBaseline(restore: RestoreRecord, entry: LedgerStream): boolean {
+  if (restore.isElsewhere || isBeingRestored(entry)) return false;
   // Publishing old values again changes no baseline, unless it brings back what the loss took.
-  if (onlyPublishes(restore)) return restore.undoes.length > 0 && isAfterLoss(restore.at, known);
-  return Date.parse(restore.at) > Date.parse(known.countersAt ?? "");
+  if (onlyPublishes(restore)) return restore.undoes.length > 0 && isAfterLoss(restore.at, entry);
+  return Date.parse(restore.at) > Date.parse(entry.countersAt ?? "");
 }
 
-function withRestore(known: LedgerStream, { at, after }: RestoreRecord): LedgerStream {
+function withRestore(entry: LedgerStream, { at, after }: RestoreRecord): LedgerStream {
   const { created, messages, bytes = 0, firstSequence = 0, lastSequence, firstTime = null, lastTime } = after;
   const counters = { messages, bytes, firstSeq: firstSequence, lastSeq: lastSequence, firstTime, lastTime, deleted: 0 };
-  const { restoredFrom = [], owedConsumers, goneOnRequestAt = null } = known;
-  return { ...withoutBaseline(known), restoredFrom, owedConsumers, goneOnRequestAt, created, counters, countersAt: at };
+  const { restoredFrom = [], owedConsumers, goneOnRequestAt = null } = entry;
+  return { ...withoutBaseline(entry), restoredFrom, owedConsumers, goneOnRequestAt, created, counters, countersAt: at };
 }
