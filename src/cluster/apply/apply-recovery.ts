@@ -26,7 +26,7 @@ export interface ApplyRequest
 export interface ApplyStart {
   readonly probe: Probe;
   readonly ledger: Ledger | undefined;
-  /** Backups that do not count, with the reasons. */
+  /** Backups that cannot be used, with the reasons. */
   readonly refused: readonly string[];
 }
 
@@ -42,7 +42,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const { connect, backups, ...rest } = request;
   const { signal, clock, onEvent, onStart } = options;
   await checkLedger(request.ledger);
-  const found = await findBackups(backups, request.repository);
+  const foundBackups = await findBackups(backups, request.repository);
   await using session = await connect();
   const { system } = session;
   const { words, accept } = resolveDecisionAccounts(request, session);
@@ -58,9 +58,9 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
     });
   }
   const probe = await observeCluster({ ...observersOf(session), ledger: before, signal, clock });
-  checkNames(words, { probe, ledger: before, inBackups: backedUpStreamKeys(found) });
+  checkNames(words, { probe, ledger: before, inBackups: backedUpStreamKeys(foundBackups) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
-  const { refused } = await usableBackups(found, probe, { signal, onReading });
+  const { refused } = await usableBackups(foundBackups, probe, { signal, onReading });
   onStart?.({ probe, ledger: before, refused });
   const { session: account, others, unopened, jwts } = session;
   // `await` keeps the connections open until the recovery has ended.

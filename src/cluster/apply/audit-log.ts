@@ -48,9 +48,9 @@ export class AuditLog {
       await makeDirectory(dirname(path));
       await using file = await open(path, "a+", 0o600);
       const { size } = await file.stat();
-      const last = Buffer.alloc(1);
-      if (size > 0) await file.read(last, 0, 1, size - 1);
-      if (size > 0 && last[0] !== 0x0a) await file.writeFile("\n");
+      const lastByte = Buffer.alloc(1);
+      if (size > 0) await file.read(lastByte, 0, 1, size - 1);
+      if (size > 0 && lastByte[0] !== 0x0a) await file.writeFile("\n");
     } catch (error) {
       throw fileSystemError(`cannot write the audit log ${path}`, error);
     }
@@ -64,7 +64,7 @@ export class AuditLog {
       time: timestamp(this.#context),
       run: this.#run,
       event,
-      ...particulars(step),
+      ...stepFields(step),
       ...rest,
     });
     try {
@@ -77,8 +77,8 @@ export class AuditLog {
   }
 }
 
-function particulars(step: AuditEntry["step"]): object {
+function stepFields(step: AuditEntry["step"]): object {
   if (step === undefined) return {};
-  const { id, kind, target, why, risk, evidence, arguments: given } = step;
-  return { step: { id, kind, target, why, risk, evidence, arguments: given } };
+  const { id, kind, target, why, risk, evidence, arguments: stepArguments } = step;
+  return { step: { id, kind, target, why, risk, evidence, arguments: stepArguments } };
 }

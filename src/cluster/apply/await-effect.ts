@@ -17,64 +17,69 @@ export interface AwaitedEffect {
   readonly request: PlanRequest;
   readonly observer: ClusterObserver;
   /** Called when the missing effects change. */
-  readonly onLack: (text: string) => void;
+  readonly onProgress: (text: string) => void;
 }
 
-/**
- * How long to wait without progress if the cluster lost something during the step, in ms. The effect may never come
- * then.
- */
-const struckMs = 20_000;
-/** The same if the server that is being removed is back as a member. Older versions admit it again at once. */
-const backMs = 5_000;
-/** The most missing effects that are listed. */
-const shown = 3;
+/** The stall timeout if another failure hit the cluster during the step. The effect may never come then. */
+const afterNewFailureMs = 20_000;
+/** The stall timeout if the removed server is a member again. Older versions readmit it immediately. */
+const afterRejoinMs = 5_000;
+const maxListedProblems = 3;
 
 /**
- * Observes the cluster until a step has had its effect in enough probes in a row. Gives up if there is no progress for
- * the time that the step allows, or for a shorter time if the cluster lost something. Returns what was seen. Throws
- * STEP_UNVERIFIED.
+ * Probes the cluster until enough consecutive probes show the step's effect, and returns the evidence. Any change in
+ * what is still missing counts as progress. Throws STEP_UNVERIFIED if progress stalls.
  */
 export async function awaitEffect(
   context: Context,
-  { step, before, request, observer, onLack }: AwaitedEffect,
+  { step, before, request, observer, onProgress }: AwaitedEffect,
 ): Promise<readonly string[]> {
   const { pollMs, giveUpMs, text } = step.verify;
   const clock = clockOf(context);
-  const began = clock.monotonic();
+  const startedAt = clock.monotonic();
   let earlier = observer.last ?? (await observer.probe());
-  let lackedAt = began;
-  let lacked = "";
-  for (let row = 0; ; ) {
+  let lastProgressAt = startedAt;
+  let lastStatus = "";
+  let cleanProbes = 0;
+  for (;;) {
     await pause(context, Math.min(pollMs, 500));
     const later = await observer.probe();
     const clusterState = { ...request.clusterState, earlier, later };
     const view = viewOf({ ...request, clusterState, now: later.takenAt });
-    const { lacks, probes: needed, copying } = evaluateStep(step, before, view);
     earlier = later;
-    row = lacks.length === 0 ? row + 1 : 0;
-    if (row >= needed) return [`verified after ${((clock.monotonic() - began) / 1000).toFixed(1)} s: ${text}`];
-    const now = lacks.length === 0 ? "" : shortTextList(lacks, shown);
-    if (now !== lacked) {
-      lacked = now;
-      lackedAt = clock.monotonic();
-      if (now !== "") onLack(now);
+
+    const { lacks, probes: requiredProbes, copying } = evaluateStep(step, before, view);
+    const isClean = lacks.length === 0;
+    const elapsedMs = clock.monotonic() - startedAt;
+    cleanProbes = isClean ? cleanProbes + 1 : 0;
+    if (cleanProbes >= requiredProbes) return [`verified after ${(elapsedMs / 1000).toFixed(1)} s: ${text}`];
+
+    const status = isClean ? "" : shortTextList(lacks, maxListedProblems);
+    if (status !== lastStatus) {
+      lastStatus = status;
+      lastProgressAt = clock.monotonic();
+      if (status !== "") onProgress(status);
     }
-    const stuckMs = clock.monotonic() - lackedAt;
-    const struck = whatChanged(before.request.clusterState.later, later).length > 0;
-    const isMemberAgain = isBack(step, later) && view.servers.get(step.target.server ?? "")?.member;
-    const timeoutMs = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
-    // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.
-    const tooLong = !copying && clock.monotonic() - began > 10 * giveUpMs;
-    if (lacks.length > 0 && (stuckMs > timeoutMs || tooLong)) {
+    if (isClean) continue;
+
+    const stalledMs = clock.monotonic() - lastProgressAt;
+    // A flapping status looks like progress, so there is an overall limit too. Copying a stream may take hours, though.
+    const isFlapping = !copying && elapsedMs > 10 * giveUpMs;
+    if (stalledMs > stallTimeoutMs(step, before, view) || isFlapping) {
       throw new RelightError(
         "STEP_UNVERIFIED",
-        `failed to verify step "${stepLabel(step.id)}": no progress for ${Math.round(stuckMs / 1000)} s ` +
-          `(${shortTextList(lacks, shown)})`,
-        {
-          context: { step: step.id, lacks },
-        },
+        `failed to verify step "${stepLabel(step.id)}": no progress for ${Math.round(stalledMs / 1000)} s (${status})`,
+        { context: { step: step.id, lacks } },
       );
     }
   }
+}
+
+function stallTimeoutMs(step: PlanStep, before: View, now: View): number {
+  const { giveUpMs } = step.verify;
+  const probe = now.request.clusterState.later;
+  const hasRejoined = isBack(step, probe) && now.servers.get(step.target.server ?? "")?.member;
+  if (hasRejoined) return Math.min(giveUpMs, afterRejoinMs);
+  const hasNewFailure = whatChanged(before.request.clusterState.later, probe).length > 0;
+  return hasNewFailure ? Math.min(giveUpMs, afterNewFailureMs) : giveUpMs;
 }

@@ -19,10 +19,10 @@ export interface KnownNames {
  * Checks the names that the operator gave, because a mistyped name must not be ignored. Throws USAGE for an unknown
  * name.
  */
-export function checkNames(words: OperatorWords, known: KnownNames): void {
-  checkServers(words, known);
-  checkCluster(words, known);
-  checkStreams(words, known);
+export function checkNames(words: OperatorWords, knownNames: KnownNames): void {
+  checkServers(words, knownNames);
+  checkCluster(words, knownNames);
+  checkStreams(words, knownNames);
 }
 
 function checkServers({ gone, drain }: OperatorWords, { probe, ledger }: KnownNames): void {
@@ -30,11 +30,15 @@ function checkServers({ gone, drain }: OperatorWords, { probe, ledger }: KnownNa
   if (!isKnown(probe.sight.system)) return;
   const members = isKnown(probe.meta) ? knownOr(probe.meta.peers, []) : [];
   const servers = [...probe.servers, ...members, ...(ledger?.servers ?? [])];
-  refuseUnknown({ [Flag.gone]: gone, [Flag.drain]: drain }, (word) => servers.some((server) => isMeant(word, server)), {
-    message: (names) => `server ${names} not found in this cluster`,
-    // The peer id stands for a server without a name.
-    hint: `Known servers: ${nameList([...new Set(servers.map(({ name, peer }) => name ?? peer))].sort())}.`,
-  });
+  refuseUnknown(
+    { [Flag.gone]: gone, [Flag.drain]: drain },
+    (typedName) => servers.some((server) => isMeant(typedName, server)),
+    {
+      message: (names) => `server ${names} not found in this cluster`,
+      // The peer id stands for a server without a name.
+      hint: `Known servers: ${nameList([...new Set(servers.map(({ name, peer }) => name ?? peer))].sort())}.`,
+    },
+  );
 }
 
 function checkCluster({ cluster }: OperatorWords, { probe }: KnownNames): void {
@@ -49,17 +53,17 @@ function checkCluster({ cluster }: OperatorWords, { probe }: KnownNames): void {
 
 function checkStreams({ released, restore }: OperatorWords, { probe, ledger, inBackups }: KnownNames): void {
   const { accounts } = probe;
-  const remembered = ledger?.streams ?? [];
+  const ledgerStreams = ledger?.streams ?? [];
   const streams = new Set([
     ...accounts.flatMap(({ name, streams }) => streams.map((stream) => streamKey(name, stream.name))),
-    ...remembered.map(({ account, name }) => streamKey(account, name)),
+    ...ledgerStreams.map(({ account, name }) => streamKey(account, name)),
   ]);
-  const names = new Set([...accounts.map(({ name }) => name), ...remembered.map(({ account }) => account)]);
-  const exists = (word: string): boolean => {
-    const account = word.slice(0, word.indexOf("/"));
-    const stream = word.slice(account.length + 1);
+  const names = new Set([...accounts.map(({ name }) => name), ...ledgerStreams.map(({ account }) => account)]);
+  const exists = (typedName: string): boolean => {
+    const account = typedName.slice(0, typedName.indexOf("/"));
+    const stream = typedName.slice(account.length + 1);
     if (!names.has(account)) return false;
-    if (stream === "*" || streams.has(word) || inBackups.includes(stream)) return true;
+    if (stream === "*" || streams.has(typedName) || inBackups.includes(stream)) return true;
     // If an account could not list its streams, the stream may be there.
     return accounts.some(({ name, inventory }) => name === account && !isKnown(inventory));
   };
@@ -71,11 +75,11 @@ function checkStreams({ released, restore }: OperatorWords, { probe, ledger, inB
 
 function refuseUnknown(
   flags: Readonly<Record<string, readonly string[]>>,
-  exists: (word: string) => boolean,
+  exists: (typedName: string) => boolean,
   { message, hint }: { readonly message: (names: string) => string; readonly hint: string },
 ): void {
   for (const [flag, words] of Object.entries(flags)) {
-    const unknown = words.filter((word) => !exists(word));
+    const unknown = words.filter((typedName) => !exists(typedName));
     if (unknown.length > 0) throw new RelightError("USAGE", `${flag}: ${message(nameList(unknown))}`, { hint });
   }
 }

@@ -22,7 +22,7 @@ export interface ClusterSession extends AsyncDisposable {
   readonly jwts?: ObserveOptions["jwts"];
   /** The system account, which can query the servers themselves. */
   readonly system: NatsConnection | undefined;
-  /** The names that people have for the accounts, where the servers know them by keys. */
+  /** Display names of the accounts, if the servers identify them by public keys. */
   readonly names?: AccountNames | undefined;
   /** Looks for accounts again, and changes `others` and `unopened`. Never call it during a probe or a recovery. */
   readonly findAccounts?: (() => Promise<void>) | undefined;
@@ -57,11 +57,15 @@ interface Decisions {
   readonly accept?: readonly string[] | undefined;
 }
 
-/** Puts the accounts' keys in the place of the names that a person typed. Throws USAGE for a name of several accounts. */
+/** Replaces the account names that the operator typed with account keys. Throws USAGE for an ambiguous name. */
 export function resolveDecisionAccounts(
   { words, accept = [] }: Decisions,
   { names }: ClusterSession,
 ): Decisions & { readonly accept: readonly string[] } {
-  const keyed = (streams: readonly string[]): readonly string[] => streams.map((one) => names?.streamOf(one) ?? one);
-  return { words: { ...words, released: keyed(words.released), restore: keyed(words.restore) }, accept: keyed(accept) };
+  const resolveAll = (streams: readonly string[]): readonly string[] =>
+    streams.map((stream) => names?.streamOf(stream) ?? stream);
+  return {
+    words: { ...words, released: resolveAll(words.released), restore: resolveAll(words.restore) },
+    accept: resolveAll(accept),
+  };
 }

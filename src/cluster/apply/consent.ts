@@ -10,7 +10,7 @@ export class Consent {
   /** Ids of the steps that were declined. */
   readonly declined = new Set<string>();
   /** The step that was confirmed last. */
-  #agreed: string | null = null;
+  #confirmedStepId: string | null = null;
 
   constructor(confirm: RecoveryRequest["confirm"]) {
     this.#confirm = confirm;
@@ -23,8 +23,9 @@ export class Consent {
   isNeeded(step: PlanStep, { ledger }: Pick<PlanRequest, "ledger">): boolean {
     if (this.#confirm === undefined || !needsConfirmation(step)) return false;
     const { account, stream } = step.target;
-    const pending = account !== null && stream !== null && findStream(ledger, account, stream)?.owed != null;
-    return !(pending && (step.kind === "delete-stub" || step.kind === "restore"));
+    const isRestorePending = account !== null && stream !== null && findStream(ledger, account, stream)?.owed != null;
+    const wasConfirmedEarlier = isRestorePending && (step.kind === "delete-stub" || step.kind === "restore");
+    return !wasConfirmedEarlier;
   }
 
   /**
@@ -32,8 +33,8 @@ export class Consent {
    * taken long, so observe the cluster again.
    */
   async ask(step: PlanStep, plan: ClusterPlan, planned: Pick<PlanRequest, "ledger">): Promise<boolean> {
-    if (!this.#confirm || !this.isNeeded(step, planned) || this.#agreed === step.id) return false;
-    if (await this.#confirm(step, plan)) this.#agreed = step.id;
+    if (!this.#confirm || !this.isNeeded(step, planned) || this.#confirmedStepId === step.id) return false;
+    if (await this.#confirm(step, plan)) this.#confirmedStepId = step.id;
     else this.declined.add(step.id);
     return true;
   }

@@ -8,8 +8,8 @@ import { formerPositionsInBackup } from "../../restore/choose/former-positions.t
 import type { ConsumerReference } from "../plan/plan-request.ts";
 
 /**
- * By name: the last intact position of each consumer that can lose it, from a stream's last backup. Throws the
- * repository's read errors.
+ * Reads the last intact position of each consumer that a server failure can reset, by consumer name. The planner
+ * compares live consumers with these references. Throws the repository's read errors.
  */
 export async function readConsumerReferences(
   repository: Repository,
@@ -21,20 +21,23 @@ export async function readConsumerReferences(
   const atRisk = record.consumers.filter(({ config }) => canLosePosition(config, record.config));
   if (atRisk.length === 0) return references;
   const restores = await loadRestores();
-  const former = await formerPositionsInBackup(repository, entry, restores);
-  // A restore since the backup explains any position.
-  const isCurrent = restoresSince(restores)(entry).length === 0;
+  const formerPositions = await formerPositionsInBackup(repository, entry, restores);
+  const wasRestoredSinceBackup = restoresSince(restores)(entry).length > 0;
   for (const consumer of atRisk) {
     const progress = progressOf(consumer, record.config);
-    const own = former.filter(({ name }) => name === consumer.name);
-    const skipped = own.find(({ isStateLost }) => isStateLost);
-    const lost = skipped ?? own.findLast((old) => old.cause === "went-back" && isSameConsumer(old, consumer));
-    if (lost) {
-      const { created, position, backup: takenAt = lost.foundAt } = lost;
-      // The consumer's later counters say nothing about that position.
+    const losses = formerPositions.filter(({ name }) => name === consumer.name);
+    const skip = losses.find(({ isStateLost }) => isStateLost);
+    const rewind = losses.findLast((loss) => loss.cause === "went-back" && isSameConsumer(loss, consumer));
+    const loss = skip ?? rewind;
+    if (loss) {
+      // The backup was taken after the loss. Use the position from before it, without the consumer's later counters.
+      const { created, position, backup: takenAt = loss.foundAt } = loss;
       const counters = { position, delivered: position, deliveries: 0, ackedDeliveries: 0, receivesAll: false };
-      references.set(consumer.name, { ...progress, ...counters, created, takenAt, hasSkipped: lost === skipped });
-    } else if (isCurrent) references.set(consumer.name, { ...progress, takenAt: entry.takenAt, hasSkipped: false });
+      references.set(consumer.name, { ...progress, ...counters, created, takenAt, hasSkipped: skip !== undefined });
+    } else if (!wasRestoredSinceBackup) {
+      // A restore can move a consumer anywhere, so the backup is a valid reference only without one.
+      references.set(consumer.name, { ...progress, takenAt: entry.takenAt, hasSkipped: false });
+    }
   }
   return references;
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { streamStep } from "../../../test/support/scripted-steps.ts";
 import {
   backup,
   remembered,
@@ -9,6 +10,7 @@ import {
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
+import { verifications } from "../plan/make-step.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import { evaluateStep } from "./evaluate-step.ts";
@@ -134,4 +136,39 @@ describe("the effect of a deletion", () => {
     });
     assert.deepEqual(lacks(id, stub, { ...gone, later: blind }), ["cannot list the streams of account APP"]);
   });
+});
+
+describe("the postconditions of a stream's step", () => {
+  const servers = ["n1", "n2", "n3", "n4"];
+  const original = replicated("ORDERS", ["+n1", "+n2", "+n3"], "n1");
+  const moved = (changes: Parameters<typeof replicated>[3] = {}) =>
+    replicated("ORDERS", ["+n1", "+n2", "+n4"], "n1", changes);
+  const leaderless = replicated("ORDERS", ["+n1", "+n2", "+n4"], null);
+  const oneShort = moved({ lastSeq: 499 });
+  const withHole = moved({ state: { messages: 499, bytes: 1, firstSeq: 1, lastSeq: 500, deleted: 1 } });
+  const lagging = replicated("ORDERS", ["+n1", "+n2", "~n4"], "n1");
+  const twoPeers = replicated("ORDERS", ["+n1", "+n2"], "n1", { wanted: 3 });
+  const cases = [
+    ["move", verifications.replicasCurrent, 3, [original, oneShort, lagging, leaderless, twoPeers]],
+    ["peer-remove", verifications.replicasCurrent, 3, [original, oneShort]],
+    ["peer-remove", verifications.peerDropped, 3, [original, oneShort, leaderless]],
+    ["scale-down", verifications.survivorLeads, 1, [oneShort, withHole, moved({ wanted: 4 })]],
+    ["evacuate", verifications.serverEmpty, 3, [original, lagging, moved({ replicas: original.replicas })]],
+    ["step-down", verifications.leaderStable, 3, [leaderless, lagging]],
+    ["restore", verifications.contentEqual, 1, [leaderless, lagging, moved({ name: "ORDERS2" })]],
+  ] as const;
+  for (const [kind, verify, probes, unfinished] of cases) {
+    it(`${kind}: ${verify.done}`, () => {
+      const step = streamStep(kind, "ORDERS", {
+        verify,
+        target: { server: "n3" },
+        arguments: { lastSeq: 500, replicas: 3 },
+      });
+      const evaluate = (stream: typeof original) =>
+        evaluateStep(step, viewIn({ servers, streams: [original] }), viewIn({ servers, streams: [stream] }));
+      assert.deepEqual(evaluate(moved()), { lacks: [], probes, copying: false });
+      for (const [index, stream] of unfinished.entries())
+        assert.notDeepEqual(evaluate(stream).lacks, [], `case ${index}`);
+    });
+  }
 });

@@ -17,7 +17,7 @@ import { findInRepository, type RepositoryBackup } from "./find-in-repository.ts
 export interface FoundBackups {
   readonly backups: readonly DirectoryBackup[];
   readonly inRepository?: readonly RepositoryBackup[];
-  /** Backups that do not count, with the reasons, for a person. */
+  /** Backups that cannot be used, with the reasons. */
   readonly refused: readonly string[];
 }
 
@@ -43,23 +43,23 @@ export async function findBackups(paths: readonly string[], repository?: Reposit
   const backups: DirectoryBackup[] = [];
   const refused: string[] = [];
   for (const path of paths) {
-    const { streams, failures } = await storedIn(path);
+    const { streams, failures } = await listStoredStreams(path);
     refused.push(...failures);
     for (const stored of streams) {
       if (stored.manifest?.edit !== undefined) {
         refused.push(`${stored.path} (${stored.stream}): the backup is an edited copy and may be incomplete`);
         continue;
       }
-      const found = await describeBackup(stored);
-      backups.push(stored.path === path ? { ...found, backup: { ...found.backup, role: "single" } } : found);
+      const directory = await describeBackup(stored);
+      backups.push(stored.path === path ? asSingleStreamBackup(directory) : directory);
     }
   }
   if (repository === undefined) return { backups, refused };
-  const kept = await findInRepository(repository);
-  return { backups, inRepository: kept.backups, refused: [...refused, ...kept.refused] };
+  const fromRepository = await findInRepository(repository);
+  return { backups, inRepository: fromRepository.backups, refused: [...refused, ...fromRepository.refused] };
 }
 
-async function storedIn(
+async function listStoredStreams(
   path: string,
 ): Promise<{ readonly streams: readonly StoredStream[]; readonly failures: readonly string[] }> {
   const { readAccountBackup, readBackup } = await import("../../archive/read-backup.ts");
@@ -78,8 +78,8 @@ async function storedIn(
   const { streams, failures } = await readAccountBackup(path);
   return {
     streams,
-    failures: failures.map(({ path: bad, error }) =>
-      error.message.includes(bad) ? error.message : `${bad}: ${error.message}`,
+    failures: failures.map(({ path: failedPath, error }) =>
+      error.message.includes(failedPath) ? error.message : `${failedPath}: ${error.message}`,
     ),
   };
 }
@@ -92,8 +92,8 @@ export const backedUpStreamKeys = ({ backups, inRepository = [] }: FoundBackups)
 export function consumersOf({ consumers, format }: ArchiveFacts): readonly BackedUpConsumer[] {
   return consumers.map(({ name, config, state }) => {
     // A server reads no position from a v1 archive for a consumer in memory.
-    const startsAnew = format === "v1" && config.mem_storage === true;
-    return { name, ackFloor: startsAnew ? 0 : (state?.ack_floor.stream_seq ?? 0) };
+    const losesPosition = format === "v1" && config.mem_storage === true;
+    return { name, ackFloor: losesPosition ? 0 : (state?.ack_floor.stream_seq ?? 0) };
   });
 }
 
@@ -107,8 +107,8 @@ async function describeBackup(stored: StoredStream): Promise<DirectoryBackup> {
     path,
     created: stored.created ?? null,
     takenAt: (await stat(stored.archive)).mtime.toISOString(),
-    lastSeq: numberOf(state?.last_seq),
-    messages: numberOf(state?.messages),
+    lastSeq: numberOrZero(state?.last_seq),
+    messages: numberOrZero(state?.messages),
     consumers: null,
     settings: config ? toStreamSettings(config) : null,
     proven: false,
@@ -124,18 +124,23 @@ async function describeBackup(stored: StoredStream): Promise<DirectoryBackup> {
   return { cluster: server?.cluster ?? null, stored, backup: withFacts(proven, withUnarchived(content, manifest)) };
 }
 
-const numberOf = (value: unknown): number => (typeof value === "number" ? value : 0);
+const numberOrZero = (value: unknown): number => (typeof value === "number" ? value : 0);
 
 /** A backup without a manifest, after its archive was read in full. */
 export function provenBy(
-  found: DirectoryBackup,
+  directory: DirectoryBackup,
   facts: ArchiveFacts,
   config: StreamConfig | undefined,
 ): DirectoryBackup {
-  const { backup, stored } = found;
+  const { backup, stored } = directory;
   const created = facts.inside?.created ?? backup.created;
   const settings = backup.settings ?? (config ? toStreamSettings(config) : null);
-  return { ...found, facts, stored: { ...stored, config }, backup: withFacts({ ...backup, created, settings }, facts) };
+  return {
+    ...directory,
+    facts,
+    stored: { ...stored, config },
+    backup: withFacts({ ...backup, created, settings }, facts),
+  };
 }
 
 const withFacts = (backup: UsableBackup, content: ArchiveFacts): UsableBackup => ({
@@ -153,41 +158,47 @@ const withFacts = (backup: UsableBackup, content: ArchiveFacts): UsableBackup =>
   proven: true,
 });
 
+/** Marks a backup as made for this one stream, rather than as part of an account's backup. */
+const asSingleStreamBackup = (directory: DirectoryBackup): DirectoryBackup => ({
+  ...directory,
+  backup: { ...directory.backup, role: "single" },
+});
+
 /**
- * Adds the backups that earlier runs made in `newBackups`, and those that a pending restore needs. The operator
- * need not name them again. One that cannot be read does not count.
+ * Adds the backups that earlier runs made in `newBackups`, and those that a pending restore needs, so that the operator
+ * need not name them again. An unreadable one is listed in `refused`.
  */
 export async function withEarlierBackups(
-  given: FoundBackups,
+  requested: FoundBackups,
   ledger: Ledger | undefined,
   newBackups: string,
 ): Promise<FoundBackups> {
-  const backups = [...given.backups];
-  const refused = [...given.refused];
-  const add = async (path: string): Promise<void> => {
+  const backups = [...requested.backups];
+  const refused = [...requested.refused];
+  const addBackupsAt = async (path: string): Promise<void> => {
     try {
-      const found = await findBackups([path]);
-      backups.push(
-        ...found.backups.map((one): DirectoryBackup => ({ ...one, backup: { ...one.backup, role: "single" } })),
-      );
-      refused.push(...found.refused);
+      const content = await findBackups([path]);
+      backups.push(...content.backups.map(asSingleStreamBackup));
+      refused.push(...content.refused);
     } catch (error) {
       refused.push(asRelightError(error).message);
     }
   };
-  const names = await readdir(newBackups).catch(() => []);
-  if (names.some((name) => !name.startsWith("."))) await add(newBackups);
-  for (const { account, name, owed } of ledger?.streams ?? []) {
-    if (owed == null) continue;
-    const isAwaited = ({ backup }: DirectoryBackup): boolean =>
-      backup.stream === name && resolve(backup.path) === owed.backup;
-    // The plan names a backup that is not there any more.
-    if (!backups.some(isAwaited) && existsSync(owed.backup)) await add(owed.backup);
-    const at = backups.findIndex(isAwaited);
-    const found = backups[at];
-    // A directory does not name its account, and only a manifest has the creation time.
-    if (found)
-      backups[at] = { ...found, backup: { ...found.backup, account, created: found.backup.created ?? owed.created } };
+  // Hidden directories are unfinished backups.
+  const fileNames = await readdir(newBackups).catch(() => []);
+  if (fileNames.some((name) => !name.startsWith("."))) await addBackupsAt(newBackups);
+  for (const { account, name, owed: pendingRestore } of ledger?.streams ?? []) {
+    if (pendingRestore == null) continue;
+    const isPendingBackup = ({ backup }: DirectoryBackup): boolean =>
+      backup.stream === name && resolve(backup.path) === pendingRestore.backup;
+    // If the backup no longer exists, the plan reports that.
+    if (!backups.some(isPendingBackup) && existsSync(pendingRestore.backup)) await addBackupsAt(pendingRestore.backup);
+    const index = backups.findIndex(isPendingBackup);
+    const directory = backups[index];
+    if (!directory) continue;
+    // A directory does not name its account, and only a manifest has the creation time. The ledger knows both.
+    const created = directory.backup.created ?? pendingRestore.created;
+    backups[index] = { ...directory, backup: { ...directory.backup, account, created } };
   }
-  return { ...given, backups, refused };
+  return { ...requested, backups, refused };
 }

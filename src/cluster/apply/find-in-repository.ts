@@ -1,3 +1,9 @@
+// Lists the backups in a repository that a cluster plan can use.
+//
+// The last backup of a stream is not enough. Backups continue after a loss, so the last one may be of the empty stream
+// that replaced the lost one. Its record links to those predecessors in `before`, and they are listed too. So are the
+// safety snapshots that restores have taken since, which are only ever merged in.
+
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { followedBeforeLosses, latestStates } from "../../repository/log/latest-followed.ts";
@@ -20,87 +26,134 @@ export interface RepositoryBackup {
   readonly entry: StreamEntry;
 }
 
-type Marks = Pick<UsableBackup, "isListed" | "isOfOpenLoss"> & Partial<Pick<UsableBackup, "consumers">>;
-
-/**
- * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
- * may be of the empty stream that took the place. What safety snapshots have saved since is only there to be merged.
- * Throws what the repository throws, except for damaged records.
- */
+/** Damaged records and expired backups are listed in `refused`. Throws the repository's other errors. */
 export async function findInRepository(
   repository: Repository,
 ): Promise<{ readonly backups: readonly RepositoryBackup[]; readonly refused: readonly string[] }> {
-  const backups: RepositoryBackup[] = [];
-  const refused: string[] = [];
-  const { address } = repository.store;
-  const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded", marks: Marks = {}): void => {
-    const backup = describeBackup(record, `${address} (${keyOf(entry)} of ${entry.takenAt})`);
-    // A run that finds a stream unchanged writes no new record.
-    backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, role, isListed: false, ...marks } });
-  };
-  let restores: Promise<readonly RestoreRecord[]> | undefined;
-  const loadRestores = (): Promise<readonly RestoreRecord[]> => {
-    restores ??= readRestores(repository);
-    return restores;
-  };
-  const read = async (entry: StreamEntry): Promise<void> => {
-    const last = await repository.readRecord(entry.record);
-    const references = await readConsumerReferences(repository, entry, last, loadRestores);
-    add(entry, last, "single", { isListed: entry.vanishedAt === null, consumers: describeConsumers(last, references) });
-    const open = backupsBeforeLosses({ beforeLosses: openLosses(entry, since(entry)) }, last);
-    // A recovery does not undo a purge.
-    for (const { record: place, packs, restoredAt } of last.before.filter(({ isContinued }) => !isContinued)) {
-      const record = await repository.readRecord(place);
-      // Only a server or a restore makes a stream begin again under the same creation time.
-      const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
-      const marks = role === "single" && open.some((one) => one.record === place) ? { isOfOpenLoss: true } : {};
-      const later = followed.get(keyOf(entry));
-      if (later?.record.pack === place.pack && later.record.offset === place.offset)
-        add(later, await repository.readRecord(later.record), role, marks);
-      else
-        add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role, marks);
-    }
-  };
-  const readSaved = async (entry: StreamEntry): Promise<void> => {
-    const last = await repository.readRecord(entry.record);
-    const backedUp = lastBackups.get(keyOf(entry))?.takenAt ?? "";
-    add(entry, last, "superseded");
-    // A controller may have created the stream several times during a merge.
-    for (const { record: place, packs, takenAt, isContinued } of last.before) {
-      if (isContinued || takenAt <= backedUp) continue;
-      const earlier = { ...entry, record: place, packs, takenAt, beforeLosses: undefined };
-      add(earlier, await repository.readRecord(place), "superseded");
-    }
-  };
-  const unlessDamaged = (work: typeof read) => (entry: StreamEntry) =>
-    work(entry).catch((error: unknown) => {
-      if (!isDamage(error)) throw error;
-      refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
-    });
+  const collector = new BackupCollector(repository);
   const { entries: lastBackups, saved, holders, expired } = await readLastBackups(repository);
+  const lastBackupAt = (key: string): string => lastBackups.get(key)?.takenAt ?? "";
   for (const [key, { takenAt, vanishedAt }] of expired) {
-    const usedAt = lastBackups.get(key)?.takenAt ?? "";
-    const isLastBackup = vanishedAt === null && !saved.has(key) && usedAt < takenAt;
-    if (isLastBackup) refused.push(`${address} (${key}): the backup from ${takenAt} has expired`);
+    const wasLastBackup = vanishedAt === null && !saved.has(key) && lastBackupAt(key) < takenAt;
+    if (wasLastBackup) collector.refuse(key, `the backup from ${takenAt} has expired`);
   }
+
   const states = await latestStates(repository, lastBackups, { areLast: saved.size + holders.size === 0 });
   const entries = [...states.values()].map(({ entry }) => entry);
-  const followed = await followedBeforeLosses(repository, entries);
+  const followedStates = await followedBeforeLosses(repository, entries);
   const withLosses = entries.filter(({ beforeLosses }) => beforeLosses?.length);
-  const since = restoresSince(withLosses.length > 0 ? await readRestores(repository, { after: withLosses }) : []);
-  await inParallel(entries, concurrency, unlessDamaged(read));
-  await inParallel(await notReplaced(repository, [...saved.values()]), concurrency, unlessDamaged(readSaved));
-  return { backups, refused };
+  const restores = withLosses.length > 0 ? await readRestores(repository, { after: withLosses }) : [];
+  const restoresAfter = restoresSince(restores);
+  await collector.readEach(entries, async (entry, record) => {
+    await collector.addLastBackup(entry, record);
+    await collector.addPredecessors(entry, record, restoresAfter(entry), followedStates.get(keyOf(entry)));
+  });
+
+  const safetyEntries = await notReplaced(repository, [...saved.values()]);
+  await collector.readEach(safetyEntries, (entry, record) =>
+    collector.addSafetyBackups(entry, record, lastBackupAt(keyOf(entry))),
+  );
+  return { backups: collector.backups, refused: collector.refused };
 }
 
-/** Somebody who has replaced a stream does not want its messages back. */
+type BackupTraits = Pick<UsableBackup, "role" | "isListed" | "isOfOpenLoss"> & Partial<Pick<UsableBackup, "consumers">>;
+
+class BackupCollector {
+  readonly backups: RepositoryBackup[] = [];
+  readonly refused: string[] = [];
+  readonly #repository: Repository;
+  #restores: Promise<readonly RestoreRecord[]> | undefined;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  refuse(key: string, reason: string): void {
+    this.refused.push(`${this.#repository.store.address} (${key}): ${reason}`);
+  }
+
+  /** Reads each entry's record separately, so that a damaged one does not hide the others. */
+  async readEach(
+    entries: readonly StreamEntry[],
+    visit: (entry: StreamEntry, record: StreamRecord) => Promise<void>,
+  ): Promise<void> {
+    await inParallel(entries, concurrency, async (entry) => {
+      try {
+        await visit(entry, await this.#repository.readRecord(entry.record));
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        this.refuse(keyOf(entry), error.message);
+      }
+    });
+  }
+
+  async addLastBackup(entry: StreamEntry, record: StreamRecord): Promise<void> {
+    const references = await readConsumerReferences(this.#repository, entry, record, () => this.#loadRestores());
+    const consumers = describeConsumers(record, references);
+    this.#add(entry, record, { role: "single", isListed: entry.vanishedAt === null, consumers });
+  }
+
+  /** `followed`: a predecessor's backup with the messages that continuous backup added to it before the loss. */
+  async addPredecessors(
+    entry: StreamEntry,
+    lastRecord: StreamRecord,
+    laterRestores: readonly RestoreRecord[],
+    followed: StreamEntry | undefined,
+  ): Promise<void> {
+    const beforeOpenLosses = backupsBeforeLosses({ beforeLosses: openLosses(entry, laterRestores) }, lastRecord);
+    for (const { record: location, packs, restoredAt, isContinued } of lastRecord.before) {
+      // The stream was only purged, which a recovery does not undo.
+      if (isContinued) continue;
+      const record = await this.#repository.readRecord(location);
+      // Only a server or a restore resets a stream without changing its creation time.
+      const wasResetByServer = restoredAt === undefined && isAmong(record.created, [lastRecord.created]);
+      const isOfOpenLoss = wasResetByServer && beforeOpenLosses.some((backup) => backup.record === location);
+      const traits: BackupTraits = {
+        role: wasResetByServer ? "single" : "superseded",
+        ...(isOfOpenLoss && { isOfOpenLoss }),
+      };
+      if (followed?.record.pack === location.pack && followed.record.offset === location.offset) {
+        this.#add(followed, await this.#repository.readRecord(followed.record), traits);
+      } else {
+        const earlierEntry = { ...entry, record: location, packs, takenAt: record.takenAt, beforeLosses: undefined };
+        this.#add(earlierEntry, record, traits);
+      }
+    }
+  }
+
+  async addSafetyBackups(entry: StreamEntry, lastRecord: StreamRecord, lastBackupAt: string): Promise<void> {
+    this.#add(entry, lastRecord, { role: "superseded" });
+    // A controller may have recreated the stream several times during a merge, and each one was saved.
+    for (const { record: location, packs, takenAt, isContinued } of lastRecord.before) {
+      if (isContinued || takenAt <= lastBackupAt) continue;
+      const earlierEntry = { ...entry, record: location, packs, takenAt, beforeLosses: undefined };
+      this.#add(earlierEntry, await this.#repository.readRecord(location), { role: "superseded" });
+    }
+  }
+
+  #add(entry: StreamEntry, record: StreamRecord, traits: BackupTraits): void {
+    const repository = this.#repository;
+    const backup = describeBackup(record, `${repository.store.address} (${keyOf(entry)} of ${entry.takenAt})`);
+    // Use the entry's time: a run that finds a stream unchanged writes no new record.
+    this.backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, isListed: false, ...traits } });
+  }
+
+  #loadRestores(): Promise<readonly RestoreRecord[]> {
+    this.#restores ??= readRestores(this.#repository);
+    return this.#restores;
+  }
+}
+
+/** Drops the safety backups of streams that the operator replaced on purpose. */
 async function notReplaced(repository: Repository, saved: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
   if (saved.length === 0) return [];
-  const since = restoresSince(await readRestores(repository, { after: saved }));
-  return saved.filter((entry) => !since(entry).some(({ action, isElsewhere }) => action === "replace" && !isElsewhere));
+  const restoresAfter = restoresSince(await readRestores(repository, { after: saved }));
+  return saved.filter(
+    (entry) => !restoresAfter(entry).some(({ action, isElsewhere }) => action === "replace" && !isElsewhere),
+  );
 }
 
-/** Records are read one by one, so that a damaged one does not hide the others. So many requests run together. */
+/** The number of records that are read at the same time. */
 const concurrency = 16;
 
 function describeConsumers(

@@ -26,58 +26,22 @@ export interface NextStep {
   readonly step: PlanStep | null;
   /** Steps that can run at the same time as `step`: the same kind, each for another stream. */
   readonly together: readonly PlanStep[];
-  /** `step` restores a deleted stream, although steps of others should have come first. */
+  /** `step` restores a deleted stream ahead of steps that the plan puts before it. */
   readonly isOverdue: boolean;
   /** What to wait for if no step is ready: time or the cluster. */
   readonly wait: PlanStep | null;
   /** Everything that the plan waits for. `wait` is the first. */
   readonly waits: readonly PlanStep[];
+  /** The steps that this run cannot execute, with the reasons. */
   readonly left: readonly LeftOver[];
 }
 
 export function nextRecoveryStep(plan: ClusterPlan, allowances: Allowances): NextStep {
-  const left: LeftOver[] = [];
-  const ready: PlanStep[] = [];
-  const waits: PlanStep[] = [];
-  // Steps held back by a failure, with the failed step. Steps that depend on them are held back too.
-  const held = new Map<string, string>();
-  for (const one of plan.steps) {
-    const { id, by, kind, state, blockers, after, target } = one;
-    const failure = allowances.failed?.get(streamOfStep(target) ?? "");
-    const hangs = after.map((before) => held.get(before)).find((before) => before !== undefined);
-    if (by === "operator" || blockers.length > 0) {
-      const hint = [...new Set(blockers.map((blocker) => blocker.hint))].join(" ");
-      const said = shortTextList(
-        blockers.map(({ text }) => text),
-        blockersSaid,
-      );
-      left.push({ step: id, text: said || one.why, hint: hint || one.why });
-    } else if (failure !== undefined) {
-      held.set(id, failure.step);
-    } else if (hangs !== undefined) {
-      held.set(id, hangs);
-      if (kind !== "wait") {
-        const text = `step "${stepLabel(id)}" was skipped because step "${stepLabel(hangs)}" failed`;
-        left.push({ step: id, text, hint: "Fix the error, then rerun the command to resume." });
-      }
-    } else if (id.startsWith("wait:returned:")) {
-      // Only a person knows whether the server is wanted, and a stream that needs it is down in the meantime.
-      left.push({ step: id, text: one.why, hint: "Rerun the command after the server has rejoined the cluster." });
-    } else if (kind === "wait") {
-      if (state === "waiting" || state === "ready") waits.push(one);
-    } else if (state === "ready" && plan.outlook !== "hold") {
-      const why = whyNot(one, allowances);
-      if (why === null) ready.push(one);
-      else left.push({ step: id, ...why });
-    }
-  }
-  // A deleted stream comes back before a step is risked whose failure would end the run.
-  const pending = overdueRestore(plan, allowances);
-  const step = (pending === null ? ready[0] : ready.find(({ kind }) => beforeOverdue.has(kind))) ?? pending;
-  const together = ready.filter((one) => one !== step && one.kind === step?.kind);
+  const { ready, waits, left } = classifySteps(plan, allowances);
+  const step = pickStep(ready, findOverdueRestore(plan, allowances));
   return {
     step,
-    together: step === null ? [] : together.slice(0, (concurrency[step.kind] ?? 1) - 1),
+    together: step === null ? [] : concurrentSteps(step, ready),
     isOverdue: step !== null && step.state !== "ready",
     wait: waits[0] ?? null,
     waits,
@@ -85,23 +49,84 @@ export function nextRecoveryStep(plan: ClusterPlan, allowances: Allowances): Nex
   };
 }
 
+interface ClassifiedSteps extends Pick<NextStep, "waits" | "left"> {
+  readonly ready: readonly PlanStep[];
+}
+
+/** A step that is only waiting for earlier steps is in none of the lists. */
+function classifySteps(plan: ClusterPlan, allowances: Allowances): ClassifiedSteps {
+  const ready: PlanStep[] = [];
+  const waits: PlanStep[] = [];
+  const left: LeftOver[] = [];
+  // Maps each skipped step to the failed step that caused it, so that a failure propagates to all its dependents.
+  const skippedBy = new Map<string, string>();
+  for (const step of plan.steps) {
+    const { id, kind, state } = step;
+    const streamFailure = allowances.failed?.get(streamOfStep(step.target) ?? "");
+    const failedDependency = step.after.map((dependency) => skippedBy.get(dependency)).find(Boolean);
+    if (step.by === "operator" || step.blockers.length > 0) {
+      left.push(describeManualStep(step));
+    } else if (streamFailure !== undefined) {
+      skippedBy.set(id, streamFailure.step);
+    } else if (failedDependency !== undefined) {
+      skippedBy.set(id, failedDependency);
+      if (kind !== "wait") left.push(describeSkippedStep(id, failedDependency));
+    } else if (id.startsWith("wait:returned:")) {
+      // Only the operator knows whether the server should rejoin, and a stream that needs it is down in the meantime.
+      left.push({ step: id, text: step.why, hint: "Rerun the command after the server has rejoined the cluster." });
+    } else if (kind === "wait") {
+      if (state === "waiting" || state === "ready") waits.push(step);
+    } else if (state === "ready" && plan.outlook !== "hold") {
+      const restriction = findRestriction(step, allowances);
+      if (restriction === null) ready.push(step);
+      else left.push({ step: id, ...restriction });
+    }
+  }
+  return { ready, waits, left };
+}
+
+function describeManualStep({ id, why, blockers }: PlanStep): LeftOver {
+  const reasons = blockers.map(({ text }) => text);
+  const hints = new Set(blockers.map(({ hint }) => hint));
+  return { step: id, text: shortTextList(reasons, maxListedBlockers) || why, hint: [...hints].join(" ") || why };
+}
+
+const describeSkippedStep = (id: string, failedId: string): LeftOver => ({
+  step: id,
+  text: `step "${stepLabel(id)}" was skipped because step "${stepLabel(failedId)}" failed`,
+  hint: "Fix the error, then rerun the command to resume.",
+});
+
 /** Steps that a restore may be waiting for, and that change only their own stream. */
-const beforeOverdue: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "delete-stub", "restore"]);
+const kindsBeforeOverdueRestore: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "delete-stub", "restore"]);
 
-const isOfDeleted = ({ kind, target }: PlanStep, { deleted }: Allowances): boolean =>
-  kind === "restore" && (deleted?.has(streamOfStep(target) ?? "") ?? false);
+/** A deleted stream is restored before any step whose failure would end the run. */
+function pickStep(ready: readonly PlanStep[], overdueRestore: PlanStep | null): PlanStep | null {
+  if (overdueRestore === null) return ready[0] ?? null;
+  return ready.find(({ kind }) => kindsBeforeOverdueRestore.has(kind)) ?? overdueRestore;
+}
 
-/** The order of restores keeps copies from filling up too early. That matters less than a stream that is not there. */
-function overdueRestore({ steps, outlook }: ClusterPlan, allowances: Allowances): PlanStep | null {
-  // The wait for a restore that was cut off takes seconds.
+/**
+ * Finds a restore of a stream that Relight has already deleted. It may run out of order: the plan's order only keeps
+ * mirrors and sources from filling up too early, which matters less than a missing stream.
+ */
+function findOverdueRestore({ steps, outlook }: ClusterPlan, allowances: Allowances): PlanStep | null {
+  // The wait for an interrupted restore takes only seconds.
   if (outlook === "hold" || steps.some(({ id }) => id.startsWith("wait:restore:"))) return null;
-  const overdue = steps.find((one) => {
-    const key = streamOfStep(one.target) ?? "";
-    if (!isOfDeleted(one, allowances) || one.blockers.length > 0 || allowances.failed?.has(key)) return false;
-    const isPossible = !one.after.some((id) => id === `delete-stub:${key}` || id.startsWith("add-node:"));
-    return isPossible && whyNot(one, allowances) === null;
-  });
-  return overdue ?? null;
+  return steps.find((step) => canRestoreOutOfOrder(step, allowances)) ?? null;
+}
+
+function canRestoreOutOfOrder(step: PlanStep, allowances: Allowances): boolean {
+  const key = streamOfStep(step.target) ?? "";
+  if (step.kind !== "restore" || !allowances.deleted?.has(key)) return false;
+  if (step.blockers.length > 0 || allowances.failed?.has(key)) return false;
+  const hasHardDependency = step.after.some((id) => id === `delete-stub:${key}` || id.startsWith("add-node:"));
+  return !hasHardDependency && findRestriction(step, allowances) === null;
+}
+
+function concurrentSteps(step: PlanStep, ready: readonly PlanStep[]): readonly PlanStep[] {
+  const batchSize = concurrency[step.kind] ?? 1;
+  return ready.filter((other) => other !== step && other.kind === step.kind).slice(0, batchSize - 1);
 }
 
 /**
@@ -114,9 +139,10 @@ const concurrency: Readonly<Partial<Record<PlanStep["kind"], number>>> = {
 };
 
 /** The most blockers that are listed for a step. There may be hundreds, and the plan has them all. */
-const blockersSaid = 6;
+const maxListedBlockers = 6;
 
-function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<LeftOver, "step"> | null {
+/** Why this run may not execute a step. Null if it may. */
+function findRestriction({ id, kind, target }: PlanStep, allowances: Allowances): Omit<LeftOver, "step"> | null {
   const { accounts, only, done, declined } = allowances;
   if (only && !only.has(id)) {
     return {
@@ -135,8 +161,8 @@ function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<Le
       hint: "To find the cause, run: relight cluster doctor",
     };
   }
-  const ofSystem = target.stream === null || kind === "move" || kind === "cancel-move";
-  if (!ofSystem && target.account !== null && !accounts.has(target.account)) {
+  const usesSystemAccount = target.stream === null || kind === "move" || kind === "cancel-move";
+  if (!usesSystemAccount && target.account !== null && !accounts.has(target.account)) {
     return {
       account: target.account,
       text: `step "${stepLabel(id)}" was skipped because there are no credentials for account ${target.account}`,

@@ -22,17 +22,18 @@ export async function openCluster(context: Context, logins: Logins, needs: Sessi
   const accounts = await OpenAccounts.open(context, logins, { ...needs, choose: accountsOfCluster });
   const { site, system, sessions, unreachable } = accounts;
   if (!system && sessions.length === 0) throw unreachable[0]?.error;
-  // A backup that names no account is taken for one of the ordinary account, so a site has none.
-  const ordinary = system ? sessions.find(({ account }) => !site && account === logins.users[0]?.label) : sessions[0];
+  // Backups that name no account are attributed to the primary account. With --all-accounts (`site`), there is none.
+  const firstUser = site ? undefined : sessions.find(({ account }) => account === logins.users[0]?.label);
+  const primary = system ? firstUser : sessions[0];
   return {
-    session: ordinary?.session,
-    account: ordinary?.session.api,
+    session: primary?.session,
+    account: primary?.session.api,
     unreachable: site ? [] : unreachable,
     get system() {
       return accounts.system;
     },
     get others() {
-      return accounts.sessions.filter((one) => one !== ordinary).map(({ session }) => session);
+      return accounts.sessions.filter((account) => account !== primary).map(({ session }) => session);
     },
     get unopened() {
       return site && accounts.unreachable.map(unopenedAccount);
@@ -56,16 +57,21 @@ const unopenedAccount = ({ account, error }: FailedAccount): UnopenedAccount => 
 
 /** The accounts in the domain of the cluster that the system account is connected to. */
 function accountsOfCluster({ accounts, servers, systemAccount }: SiteSurvey, system: NatsConnection): string[] {
-  const { domain: own, jetstream } = (system.info ?? {}) as { domain?: string; jetstream?: boolean };
-  const domain = jetstream ? (own ?? null) : (servers.find((one) => one.jetstream && one.cluster)?.domain ?? null);
+  const connectedServer = (system.info ?? {}) as { domain?: string; jetstream?: boolean };
+  const jetStreamServer = connectedServer.jetstream
+    ? connectedServer
+    : servers.find(({ jetstream, cluster }) => jetstream && cluster);
+  const domain = jetStreamServer?.domain ?? null;
   return accounts
-    .filter((one) => one.id !== systemAccount && mayHaveStreams(one, domain))
+    .filter((account) => account.id !== systemAccount && mayHaveStreams(account, domain))
     .map(({ id }) => accountIdentity(id, domain));
 }
 
-/** No living server may know an account whose streams were all on a dead one. Its JWT still allows JetStream. */
+/** If all of an account's streams were on a dead server, only its JWT shows that it uses JetStream. */
 function mayHaveStreams({ domains, jwt }: SiteAccount, domain: string | null): boolean {
   const limits = (claimsOf(jwt ?? "").nats?.limits ?? {}) as Readonly<Record<string, unknown>>;
-  const isAllowed = Boolean(limits.disk_storage || limits.mem_storage || Object.keys(limits.tiered_limits ?? {})[0]);
-  return isAllowed || domains.some((one) => one.domain === domain);
+  const hasJetStreamLimits = Boolean(
+    limits.disk_storage || limits.mem_storage || Object.keys(limits.tiered_limits ?? {})[0],
+  );
+  return hasJetStreamLimits || domains.some((usage) => usage.domain === domain);
 }

@@ -1,35 +1,25 @@
 import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
-import type { Session } from "../../jetstream/session.ts";
 import type { LossReport } from "../../restore/plan/loss-report.ts";
-import { observeTarget } from "../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../restore/plan/restore-plan.ts";
-import { type Context, clockOf } from "../../system/context.ts";
+import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { timestamp } from "../../system/timestamp.ts";
 import { changeLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
-import { noteBegun, noteDone } from "../plan/record-step.ts";
+import { noteDone } from "../plan/record-step.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import { viewOf } from "../plan/view.ts";
-import {
-  emptyLedger,
-  findStream,
-  type Ledger,
-  type LedgerStream,
-  type ManualCheck,
-  streamKey,
-  withChecks,
-} from "../state/ledger.ts";
-import { withAbsolutePath } from "../state/pending-restores.ts";
+import { type ManualCheck, streamKey, withChecks } from "../state/ledger.ts";
 import { withUnreported } from "../state/unreported-losses.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
-import { lossAfter, lossesBefore } from "./recovery-losses.ts";
+import { lossAfter, lossesBefore, type RestoredLoss } from "./recovery-losses.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
+import { recordStepIntent, type StepIntent } from "./step-intent.ts";
 import { executeStep } from "./steps/execute-step.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
@@ -42,8 +32,9 @@ export interface StepExecution {
   readonly snapshots?: StepContext["snapshots"];
   readonly restoredIn?: StepContext["restoredIn"];
   readonly sessionOf?: StepContext["sessionOf"];
+  /** The input that the step was planned from. */
   readonly planned: PlanRequest;
-  /** What a person has to check if the step takes effect. */
+  /** What the operator has to check if the step takes effect. */
   readonly checks?: readonly ManualCheck[];
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
@@ -66,9 +57,9 @@ export interface StepResult {
 }
 
 /** After these errors it is not known whether the step took effect. */
-const ambiguous: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "CONNECTION_LOST", "CANCELLED"]);
+const unknownOutcomeCodes: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "CONNECTION_LOST", "CANCELLED"]);
 /** After these errors a restore has sent nothing. */
-const untouched: ReadonlySet<ErrorCode> = new Set([
+const codesBeforeUpload: ReadonlySet<ErrorCode> = new Set([
   "RESTORE_REFUSED",
   "PLAN_OUTDATED",
   "STREAM_EXISTS",
@@ -78,196 +69,147 @@ const untouched: ReadonlySet<ErrorCode> = new Set([
   "ARCHIVE_UNSUPPORTED",
 ]);
 
+/** How far a step got. */
+type Phase = "recording" | "executing" | "verifying";
+
+const auditEvents = { done: "step-done", failed: "step-failed", unknown: "step-cancelled" } as const;
+
 /**
- * Carries out one step and waits for its effect. Records the step in the audit log before and after, and in the ledger.
- * Throws FILE_SYSTEM, LOCKED.
+ * Runs one step: records the intent in the ledger, sends the request, waits for the effect, and records the result.
+ * The intent is rolled back only if the step certainly had no effect.
+ *
+ * The step's own error is returned. Throws FILE_SYSTEM or LOCKED if the ledger or the audit log cannot be written.
  */
 export async function performStep(step: PlanStep, execution: StepExecution): Promise<StepResult> {
-  const { request, options, planned, observer, log, newBackups, restored, target, shared, sourcesAt } = execution;
-  const began = new Date(clockOf(options).now());
+  const { request, options, log, checks = [] } = execution;
+  const begunAt = new Date(clockOf(options).now()).toISOString();
   const seconds = stopwatch(options);
-  const evidence = [...step.evidence];
   const say = (text: string): void => options.onEvent?.({ kind: "progress", step, text, seconds: seconds() });
   await log.write({ event: "step-begun", step });
   options.onEvent?.({ kind: "step-begun", step });
-  const { checks = [] } = execution;
-  const view = viewOf(planned);
-  const losses = lossesBefore(step, view);
-  const undoNote = await noteBefore(options, request.ledger, step, { checks, losses });
+  const context = buildStepContext(step, execution, say);
+  const intent = { step, checks, losses: lossesBefore(step, context.view) };
+  const rollBackIntent = await recordStepIntent(options, request.ledger, intent);
+
+  const evidence = [...step.evidence];
   let backups: readonly UsableBackup[] = [];
   let error: RelightError | null = null;
-  let begun = false;
-  let sent = false;
-  const share = (): Promise<void> | undefined =>
-    shared?.share().catch((thrown: unknown) => {
-      // A stream must not stay deleted because the repository fails.
-      if (needsConfirmation(step) || isRelightError(thrown, "LOCKED")) throw thrown;
-    });
+  let phase: Phase = "recording";
   try {
-    await share();
-    begun = true;
-    const done = await executeStep({
-      step,
-      view,
-      ...request,
-      newBackups,
-      restored,
-      target,
-      sourcesAt,
-      restoreLog: execution.restoreLog,
-      watched: execution.watched,
-      snapshots: execution.snapshots,
-      restoredIn: execution.restoredIn,
-      sessionOf: execution.sessionOf,
-      note: (change) => changeLedgerFile(request.ledger, change).then(share),
-      signal: options.signal,
-      clock: options.clock,
-      say,
-      warn: (text) => {
-        const stream = streamKey(step.target.account ?? "", step.target.stream ?? "");
-        options.onEvent?.({ kind: "warning", text: `${stream}: ${text}`, note: { stream, text } });
-      },
-    });
-    sent = true;
-    backups = done.backups ?? [];
-    // A step that ran beside this one, and was refused, may have taken the same checks back.
-    const allChecks = [...checks, ...(done.checks ?? [])];
+    await shareLedgerChanges(step, execution);
+    phase = "executing";
+    const result = await executeStep(context);
+    phase = "verifying";
+    backups = result.backups ?? [];
+    // Write `checks` again: the rollback of a concurrent step may have removed the same ones.
+    const allChecks = [...checks, ...(result.checks ?? [])];
     if (allChecks.length > 0) await changeLedgerFile(request.ledger, (ledger) => withChecks(ledger, allChecks));
-    evidence.push(...done.evidence);
-    const effect = { step, before: view, request: planned, observer, onLack: say };
-    if (step.verify.done !== "backup-proven")
-      evidence.push(...(await withoutEffect(step, awaitEffect(options, effect))));
-    const restoredLosses = [...losses].flatMap(
-      ([
-        key,
-        {
-          inNoBackup: [gap],
-        },
-      ]) => (done.loss && gap ? [[key, lossAfter(done.loss, gap)] as const] : []),
-    );
-    await changeLedgerFile(request.ledger, (ledger) =>
-      noteDone(withUnreported(ledger, restoredLosses), step, timestamp(options)),
-    );
+    evidence.push(...result.evidence);
+    evidence.push(...(await verifyEffect(context, execution)));
+    await recordSuccess(intent, result.loss, execution);
   } catch (thrown) {
     error = options.signal?.aborted
       ? new RelightError("CANCELLED", `step "${stepLabel(step.id)}" was cancelled`, { cause: thrown })
       : asRelightError(thrown);
-    // The server refused the request, so the step did not take effect.
-    const refused = step.kind === "restore" ? untouched.has(error.code) : !sent && !ambiguous.has(error.code);
-    if (refused || !begun) await changeLedgerFile(request.ledger, undoNote);
+    if (hadNoEffect(step, phase, error)) await rollBackIntent();
   }
-  // The next step, or the end of the run, tries again and reports a failure.
-  await shared?.share().catch(() => {});
-  const record: StepRecord = {
-    id: step.id,
-    kind: step.kind,
-    target: step.target,
-    why: step.why,
-    risk: step.risk,
-    precondition: step.precondition,
-    undo: step.undo,
-    arguments: step.arguments,
-    state: error === null ? "done" : error.code === "CANCELLED" ? "unknown" : "failed",
-    begunAt: began.toISOString(),
-    seconds: seconds(),
-    evidence,
-    error: error === null ? null : { code: error.code, message: error.message, hint: error.hint },
-  };
-  await log.write({
-    event: error === null ? "step-done" : record.state === "failed" ? "step-failed" : "step-cancelled",
-    step,
-    evidence,
-    outcome: error === null ? "done and verified" : `${error.code}: ${error.message}`,
-  });
+  // Best effort: the next step, or the end of the run, retries and reports a failure.
+  await execution.shared?.share().catch(() => {});
+
+  const record = buildStepRecord(step, error, { begunAt, seconds: seconds(), evidence });
+  const outcome = error === null ? "done and verified" : `${error.code}: ${error.message}`;
+  await log.write({ event: auditEvents[record.state], step, evidence, outcome });
   options.onEvent?.({ kind: "step-ended", step: record });
   return { record, backups, error };
 }
 
-/** A step-down counts as done even if no leader was elected. The next plan continues from there. */
-async function withoutEffect(step: PlanStep, effect: Promise<readonly string[]>): Promise<readonly string[]> {
+function buildStepContext(step: PlanStep, execution: StepExecution, say: StepContext["say"]): StepContext {
+  const { request, options } = execution;
+  return {
+    step,
+    view: viewOf(execution.planned),
+    ...request,
+    newBackups: execution.newBackups,
+    restored: execution.restored,
+    target: execution.target,
+    sourcesAt: execution.sourcesAt,
+    restoreLog: execution.restoreLog,
+    watched: execution.watched,
+    snapshots: execution.snapshots,
+    restoredIn: execution.restoredIn,
+    sessionOf: execution.sessionOf,
+    signal: options.signal,
+    clock: options.clock,
+    say,
+    note: async (change) => {
+      await changeLedgerFile(request.ledger, change);
+      await shareLedgerChanges(step, execution);
+    },
+    warn: (text) => {
+      const stream = streamKey(step.target.account ?? "", step.target.stream ?? "");
+      options.onEvent?.({ kind: "warning", text: `${stream}: ${text}`, note: { stream, text } });
+    },
+  };
+}
+
+/**
+ * Copies the ledger's pending work to the repository. A failure stops an irreversible step, and a takeover by another
+ * host stops any step. Otherwise the step continues: a stream must not stay deleted because the repository is down.
+ */
+async function shareLedgerChanges(step: PlanStep, { shared }: StepExecution): Promise<void> {
   try {
-    return await effect;
+    await shared?.share();
   } catch (error) {
+    if (needsConfirmation(step) || isRelightError(error, "LOCKED")) throw error;
+  }
+}
+
+/** Returns the evidence. Throws STEP_UNVERIFIED. */
+async function verifyEffect(
+  { step, view, say }: StepContext,
+  { options, planned, observer }: StepExecution,
+): Promise<readonly string[]> {
+  // A backup verifies itself.
+  if (step.verify.done === "backup-proven") return [];
+  try {
+    return await awaitEffect(options, { step, before: view, request: planned, observer, onProgress: say });
+  } catch (error) {
+    // A step-down counts as done even if no leader was elected. The next plan continues from there.
     if (step.kind !== "step-down" || !isRelightError(error, "STEP_UNVERIFIED")) throw error;
     return [`no leader was elected: ${error.message}`];
   }
 }
 
-/** Records a step in the ledger before it is sent. Returns the function that removes the record again. */
-async function noteBefore(
-  context: Context,
-  path: string,
-  step: PlanStep,
-  { checks, losses }: { readonly checks: readonly ManualCheck[]; readonly losses: ReadonlyMap<string, LossReport> },
-): Promise<(ledger: Ledger) => Ledger> {
-  const { server } = step.target;
-  let before: Ledger = emptyLedger;
-  await changeLedgerFile(path, (ledger) => {
-    before = ledger;
-    return noteBegun(
-      withUnreported(withChecks(ledger, checks), losses),
-      { ...step, givesUp: step.givesUp.map(withAbsolutePath) },
-      timestamp(context),
-    );
-  });
-  const noted = new Set([step.target, ...step.givesUp].map(({ account, stream }) => `${account}/${stream}`));
-  const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));
-  const added = checks.map(idOf).filter((id) => !before.checks?.map(idOf).includes(id));
-  return (ledger) => ({
-    ...withUnreported(
-      ledger,
-      Array.from(losses.keys(), (key) => [key, before.unreported?.[key]]),
-    ),
-    checks: ledger.checks?.filter(({ step: id }) => !added.includes(id)),
-    accepted: Object.fromEntries([
-      ...Object.entries(ledger.accepted ?? {}).filter(([key]) => !noted.has(key)),
-      ...Object.entries(before.accepted ?? {}).filter(([key]) => noted.has(key)),
-    ]),
-    servers: ledger.servers.map(
-      (one) => before.servers.find(({ name }) => name === one.name && name === server) ?? one,
-    ),
-    // Remove streams that the ledger did not have before.
-    streams: ledger.streams.flatMap((one) =>
-      isNoted(one) ? (findStream(before, one.account, one.name) ?? []) : [one],
-    ),
-  });
-}
-
-const idOf = ({ step }: ManualCheck): string => step;
-
-/** The state of a session's account before any of the steps began. */
-export type TargetOf = (session: Session) => Promise<RestoreTarget>;
-
-interface FailedStep {
-  readonly step: PlanStep;
-  readonly error: RelightError;
-}
-
-/**
- * Carries out steps at the same time, each for another stream, and waits for all of them. Returns those that failed.
- * Each account is observed once, before any restore begins. Throws what `perform` throws.
- */
-export async function performTogether(
-  steps: readonly PlanStep[],
-  perform: (step: PlanStep, targetOf: TargetOf) => Promise<RelightError | null>,
-): Promise<readonly FailedStep[]> {
-  const targets = new Map<Session, Promise<RestoreTarget>>();
-  const targetOf: TargetOf = (session) => {
-    const target = targets.get(session) ?? observeTarget(session, { oneByOne: true });
-    targets.set(session, target);
-    return target;
-  };
-  const ended = await Promise.allSettled(steps.map((step) => perform(step, targetOf)));
-  const failed: FailedStep[] = [];
-  for (const [index, step] of steps.entries()) {
-    const end = ended[index];
-    if (end?.status === "rejected") throw end.reason;
-    if (end?.value) failed.push({ step, error: end.value });
+/** Marks the step as done in the ledger. A restore's loss report replaces the provisional one. */
+async function recordSuccess(
+  { step, losses }: StepIntent,
+  restoredLoss: RestoredLoss | undefined,
+  { request, options }: StepExecution,
+): Promise<void> {
+  const finalReports = new Map<string, LossReport>();
+  for (const [key, provisional] of losses) {
+    const [estimatedGap] = provisional.inNoBackup;
+    if (restoredLoss && estimatedGap) finalReports.set(key, lossAfter(restoredLoss, estimatedGap));
   }
-  return failed;
+  await changeLedgerFile(request.ledger, (ledger) =>
+    noteDone(withUnreported(ledger, finalReports), step, timestamp(options)),
+  );
 }
 
-/** Sorts the records in the order of the plan. Steps that run at the same time end in any order. */
-export function inOrderOf(batch: readonly PlanStep[], records: readonly StepRecord[]): readonly StepRecord[] {
-  return batch.flatMap(({ id }) => records.filter((record) => record.id === id));
+function hadNoEffect(step: PlanStep, phase: Phase, { code }: RelightError): boolean {
+  if (phase === "recording") return true;
+  if (step.kind === "restore") return codesBeforeUpload.has(code);
+  return phase === "executing" && !unknownOutcomeCodes.has(code);
+}
+
+function buildStepRecord(
+  step: PlanStep,
+  error: RelightError | null,
+  run: Pick<StepRecord, "begunAt" | "seconds" | "evidence">,
+): StepRecord {
+  const { id, kind, target, why, risk, precondition, undo } = step;
+  const description = { id, kind, target, why, risk, precondition, undo, arguments: step.arguments };
+  if (error === null) return { ...description, state: "done", ...run, error: null };
+  const { code, message, hint } = error;
+  return { ...description, state: code === "CANCELLED" ? "unknown" : "failed", ...run, error: { code, message, hint } };
 }

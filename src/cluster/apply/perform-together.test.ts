@@ -5,7 +5,7 @@ import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { ClusterObserver } from "./cluster-observer.ts";
-import { performTogether } from "./perform-step.ts";
+import { performTogether } from "./perform-together.ts";
 
 const steps = ["restore:APP/A", "restore:APP/B", "restore:APP/C"].map((id) => ({ id }) as PlanStep);
 

@@ -42,7 +42,7 @@ export interface PlannedRecovery {
   readonly plan: ClusterPlan;
   /** What the plan was made from. */
   readonly facts: PlanRequest;
-  /** Why some backups do not count, for a person. The plan's notes say it too. */
+  /** Why some backups cannot be used. The plan's notes say it too. */
   readonly refused: readonly string[];
   readonly clusterState: ClusterState;
   readonly ledger: Ledger;
@@ -57,7 +57,7 @@ export interface PlannedRecovery {
 export async function planRecovery(request: PlanningRequest): Promise<PlannedRecovery> {
   const { signal, clock, onWait, onReading } = request;
   await checkLedger(request.ledger);
-  const given = await findBackups(request.backups, request.repository);
+  const requestedBackups = await findBackups(request.backups, request.repository);
   await using session = await request.connect();
   const { words, accept } = resolveDecisionAccounts(request, session);
   const connection = session.system ?? session.account?.connection;
@@ -68,15 +68,17 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
         "To restore a lost stream, run: relight stream restore <backup>",
     });
   }
-  const known = await openLedger(request.ledger, connection, request.repository);
-  const found =
-    known.path === null ? given : await withEarlierBackups(given, known.before, recoveryPlaces(known.path).newBackups);
-  const inBackups = backedUpStreamKeys(found);
+  const storedLedger = await openLedger(request.ledger, connection, request.repository);
+  const allBackups =
+    storedLedger.path === null
+      ? requestedBackups
+      : await withEarlierBackups(requestedBackups, storedLedger.before, recoveryPlaces(storedLedger.path).newBackups);
+  const inBackups = backedUpStreamKeys(allBackups);
   const clusterState = await readClusterState({
     ...observersOf(session),
-    ledger: known.before,
+    ledger: storedLedger.before,
     enough: (probe) => {
-      checkNames(words, { probe, ledger: known.before, inBackups });
+      checkNames(words, { probe, ledger: storedLedger.before, inBackups });
       // Without the system account, a second probe shows nothing new.
       return session.system === undefined;
     },
@@ -84,20 +86,24 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
     signal,
     clock,
   });
-  const file = session.system ? known : { ...known, path: null };
+  // Without the system account, the cluster state is incomplete and must not be written to the ledger.
+  const file = session.system ? storedLedger : { ...storedLedger, path: null };
   const ledger =
     file.path === null
       ? mergeLedger(emptyLedger, clusterState)
       : await mergeLedgerFile(file.path, clusterState, accept, inBackups, (key) => isNamedByOperator(words, key));
-  const needed = unsettledStreams(known.before, words.restore);
-  const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
+  const needed = unsettledStreams(storedLedger.before, words.restore);
+  const { backups, refused } = await usableBackups(allBackups, clusterState.later, { needed, signal, onReading });
   const now = timestamp(request);
   const facts = { clusterState, ledger, backups, words, thresholds: defaultThresholds, now };
-  const plan = withNotes(planWithDoubts(facts), known.path === null ? null : ledger, refused);
+  const plan = withNotes(planWithDoubts(facts), storedLedger.path === null ? null : ledger, refused);
   return { plan, facts, refused, clusterState, ledger, file };
 }
 
-/** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */
+/**
+ * Like `planCluster`, but does not call a cluster healthy while a stream has less data than its backup. The stream may
+ * have been recreated on purpose, so the plan asks the operator.
+ */
 export function planWithDoubts(request: PlanRequest): ClusterPlan {
   const plan = planCluster(request);
   if (plan.outlook !== "whole") return plan;

@@ -17,11 +17,11 @@ export interface ProveBackupsOptions extends Context {
 }
 
 type Proof =
-  | { readonly kind: "proven"; readonly found: DirectoryBackup }
+  | { readonly kind: "proven"; readonly directory: DirectoryBackup }
   | { readonly kind: "invalid"; readonly reason: string };
 
 /** By archive, and kept for the life of the process, because a recovery asks at every probe. */
-const proofs = new Map<string, Proof>();
+const proofCache = new Map<string, Proof>();
 
 /**
  * Reads the archives of backups without proof, such as those of the `nats` CLI. If an archive is complete, the backup
@@ -33,50 +33,53 @@ export async function proveBackups(
   probe: Probe,
   { all = false, needed = new Set(), signal, onReading }: ProveBackupsOptions = {},
 ): Promise<FoundBackups> {
-  const wanted = backups.filter(
-    (one) => !one.backup.proven && (all || needed.has(one.backup.stream) || mayBeNeeded(one, probe)),
+  const toVerify = backups.filter(
+    (directory) =>
+      !directory.backup.proven && (all || needed.has(directory.backup.stream) || mayBeNeeded(directory, probe)),
   );
-  const unread = wanted.filter((one) => !proofs.has(keyOf(one)));
+  const unread = toVerify.filter((directory) => !proofCache.has(cacheKey(directory)));
   if (unread.length > 0) {
     onReading?.(
       unread.length,
       unread.reduce((sum, { stored }) => sum + stored.archiveBytes, 0),
     );
   }
-  const settled: DirectoryBackup[] = [];
-  const bad = [...refused];
-  for (const one of backups) {
-    if (!wanted.includes(one)) {
-      settled.push(one);
+  const usable: DirectoryBackup[] = [];
+  const refusals = [...refused];
+  for (const directory of backups) {
+    if (!toVerify.includes(directory)) {
+      usable.push(directory);
       continue;
     }
-    const proof = proofs.get(keyOf(one)) ?? (await prove({ signal }, one));
-    proofs.set(keyOf(one), proof);
-    if (proof.kind === "invalid") bad.push(`${one.backup.path} (${one.backup.stream}): ${proof.reason}`);
-    else settled.push(proof.found);
+    const proof = proofCache.get(cacheKey(directory)) ?? (await prove({ signal }, directory));
+    proofCache.set(cacheKey(directory), proof);
+    if (proof.kind === "invalid")
+      refusals.push(`${directory.backup.path} (${directory.backup.stream}): ${proof.reason}`);
+    else usable.push(proof.directory);
   }
-  return { backups: settled, inRepository, refused: bad };
+  return { backups: usable, inRepository, refused: refusals };
 }
 
-const keyOf = ({ stored, backup }: DirectoryBackup): string =>
+const cacheKey = ({ stored, backup }: DirectoryBackup): string =>
   `${stored.archive} ${stored.archiveBytes} ${backup.takenAt} ${backup.account}`;
 
+/** False only if the stream exists, and every stream of that name has a leader and has reached the backup's end. */
 function mayBeNeeded({ backup, stored }: DirectoryBackup, { accounts }: Probe): boolean {
-  const told = { ...backup, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? backup.takenAt) };
+  const backupTrace = { ...backup, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? backup.takenAt) };
   const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === backup.stream);
-  const well = streams.filter(({ leader, state }) => {
+  const areAllIntact = streams.every(({ leader, state }) => {
     const counters = knownOr(state, null);
-    if (knownOr(leader, null) === null || reusesSequences(counters, told)) return false;
+    if (knownOr(leader, null) === null || reusesSequences(counters, backupTrace)) return false;
     return (counters?.lastSeq ?? 0) >= Math.max(backup.lastSeq, 1);
   });
-  return streams.length === 0 || well.length < streams.length;
+  return streams.length === 0 || !areAllIntact;
 }
 
-async function prove({ signal }: Context, found: DirectoryBackup): Promise<Proof> {
+async function prove({ signal }: Context, directory: DirectoryBackup): Promise<Proof> {
   try {
-    await using archive = await openArchive(found.stored);
+    await using archive = await openArchive(directory.stored);
     const { facts } = await proveArchive(archive.stored, { signal });
-    return { kind: "proven", found: provenBy(found, facts, archive.stored.config) };
+    return { kind: "proven", directory: provenBy(directory, facts, archive.stored.config) };
   } catch (error) {
     signal?.throwIfAborted();
     return { kind: "invalid", reason: asRelightError(error).message };

@@ -25,23 +25,23 @@ export async function recoverCluster(
   request: RecoveryRequest,
   options: RecoveryOptions = {},
 ): Promise<RecoveryOutcome> {
-  const usual = recoveryPlaces(request.ledger);
-  const { audit = usual.audit, newBackups = usual.newBackups } = request;
-  const places = { audit, newBackups, lock: usual.lock };
+  const defaultPaths = recoveryPlaces(request.ledger);
+  const { audit = defaultPaths.audit, newBackups = defaultPaths.newBackups } = request;
+  const places = { audit, newBackups, lock: defaultPaths.lock };
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "recovery of this cluster" });
   const log = await AuditLog.open(options, places.audit, randomUUID());
   const shared = await openSharedRecovery(request, newBackups, options);
-  const known = await readLedgerFile(request.ledger);
-  const given = await findBackups(request.backups ?? [], request.repository);
-  const found = await withEarlierBackups(given, known, newBackups);
-  const backups = new RecoveryBackups(found, unsettledStreams(known, request.words.restore));
+  const ledger = await readLedgerFile(request.ledger);
+  const requestedBackups = await findBackups(request.backups ?? [], request.repository);
+  const allBackups = await withEarlierBackups(requestedBackups, ledger, newBackups);
+  const backups = new RecoveryBackups(allBackups, unsettledStreams(ledger, request.words.restore));
   const outcome = await new Recovery(request, options, { places, log, backups, shared }).run();
-  await dropFetched(usual.fetched, await readLedgerFile(request.ledger));
+  await deleteFetchedBackups(defaultPaths.fetched, await readLedgerFile(request.ledger));
   return outcome;
 }
 
-/** Deletes the copies of a repository's streams that earlier releases made, once no pending restore needs them. Never throws. */
-async function dropFetched(directory: string, ledger: Ledger | undefined): Promise<void> {
+/** Earlier releases downloaded backups into `directory`. Deletes it once no pending restore needs it. Never throws. */
+async function deleteFetchedBackups(directory: string, ledger: Ledger | undefined): Promise<void> {
   if (ledger?.streams.some(({ owed }) => owed?.backup.startsWith(resolve(directory)))) return;
   await rm(directory, { recursive: true, force: true }).catch(() => {});
 }

@@ -50,7 +50,7 @@ async function removal() {
   });
   const first = await situation();
   const request = sketchRequest(first);
-  const { damaged } = await available.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
+  const { damaged } = await available.verifyBefore(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
   return { available, damaged, step: stepOf(await situation(), "peer-remove:n3") };
 }
 
@@ -119,7 +119,12 @@ it("a backup whose messages have all expired is refused, and is not called damag
   const request = sketchRequest(first);
   const later = { ...request.clusterState.later, takenAt: "2999-01-01T00:00:00.000Z" };
   const aged = { ...request, clusterState: { ...request.clusterState, later } };
-  const { damaged, refused } = await available.secure(stepOf(first, "peer-remove:n3"), planCluster(request), aged, {});
+  const { damaged, refused } = await available.verifyBefore(
+    stepOf(first, "peer-remove:n3"),
+    planCluster(request),
+    aged,
+    {},
+  );
   assert.deepEqual(damaged, []);
   assert.match(refused.map(({ text }) => text).join(), /max_age/);
 });

@@ -25,111 +25,128 @@ import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
 import type { RecoveryOptions } from "./recovery-request.ts";
 import { selectForCluster } from "./usable-backups.ts";
 
+export interface BackupVerification {
+  readonly damaged: readonly ManualCheck[];
+  /** Intact backups that this cluster cannot restore. */
+  readonly refused: readonly ManualCheck[];
+  /** The plan is stale, because a backup was excluded or reading the repository took time. */
+  readonly changed: boolean;
+}
+
 /**
  * The backups that a run may restore from: those given for this cluster and those made by the run, without the damaged
  * ones.
  */
 export class RecoveryBackups {
-  readonly #found: FoundBackups;
-  #proven = -1;
-  #backups: readonly UsableBackup[] = [];
-  readonly #made: UsableBackup[] = [];
+  readonly #candidates: FoundBackups;
+  /** The number of verified directories when the selection below was cached. */
+  #verifiedCount = -1;
+  #selection: readonly UsableBackup[] = [];
+  readonly #createdByRun: UsableBackup[] = [];
   /** Backups whose archives were read in full. */
-  readonly #read = new Set<UsableBackup>();
-  /** Backups that are damaged. */
-  readonly #dropped = new Set<UsableBackup>();
+  readonly #fullyRead = new Set<UsableBackup>();
+  /** Backups that turned out to be damaged, or that this cluster cannot restore. */
+  readonly #excluded = new Set<UsableBackup>();
 
   readonly #needed: ReadonlySet<string>;
 
   /** `needed`: names of streams whose backups are needed although the streams look healthy. */
-  constructor(found: FoundBackups, needed: ReadonlySet<string>) {
-    this.#found = found;
+  constructor(candidates: FoundBackups, needed: ReadonlySet<string>) {
+    this.#candidates = candidates;
     this.#needed = needed;
   }
 
-  /** `sample` shows which cluster this is and which backups may be needed. Throws CANCELLED. */
+  /** `probe` shows which cluster this is and which backups may be needed. Throws CANCELLED. */
   async backups(probe: Probe, options: ProveBackupsOptions): Promise<readonly UsableBackup[]> {
-    const found = await proveBackups(this.#found, probe, { ...options, needed: this.#needed });
-    const proven = found.backups.filter(({ backup }) => backup.proven).length;
-    if (proven !== this.#proven) this.#backups = selectForCluster(found, probe).backups;
-    this.#proven = proven;
-    return [...this.#backups, ...this.#made].filter((one) => !this.#dropped.has(one));
+    const candidates = await proveBackups(this.#candidates, probe, { ...options, needed: this.#needed });
+    const verifiedCount = candidates.backups.filter(({ backup }) => backup.proven).length;
+    if (verifiedCount !== this.#verifiedCount) this.#selection = selectForCluster(candidates, probe).backups;
+    this.#verifiedCount = verifiedCount;
+    return [...this.#selection, ...this.#createdByRun].filter((backup) => !this.#excluded.has(backup));
   }
 
   add(backups: readonly UsableBackup[]): void {
-    this.#made.push(...backups.map((backup): UsableBackup => ({ ...backup, role: "single" })));
+    this.#createdByRun.push(...backups.map((backup): UsableBackup => ({ ...backup, role: "single" })));
   }
 
   /**
-   * Reads each backup that a plan relies on, before a step that cannot be undone. Backups in a repository are
-   * read also before a restore. Damaged and refused ones are dropped. `changed`: a new plan is needed. Throws CANCELLED.
+   * Reads every backup that the plan relies on before an irreversible step, and excludes the unusable ones from later
+   * plans. Backups in a repository are also read before a restore. Throws CANCELLED.
    */
-  async secure(
+  async verifyBefore(
     step: PlanStep,
     plan: ClusterPlan,
-    planned: PlanRequest,
+    planInput: PlanRequest,
     options: RecoveryOptions,
-  ): Promise<Record<"damaged" | "refused", readonly ManualCheck[]> & { readonly changed: boolean }> {
-    if (!needsConfirmation(step) && step.kind !== "restore") return { damaged: [], refused: [], changed: false };
-    const unread = new Set(reliedOn(plan, viewOf(planned)).filter((backup) => !this.#read.has(backup)));
-    const remote = (this.#found.inRepository ?? []).filter(({ backup }) => unread.has(backup));
-    const damaged: DamagedBackup[] = [];
-    for (const one of remote) {
-      const { backup } = one;
+  ): Promise<BackupVerification> {
+    const isIrreversible = needsConfirmation(step);
+    if (!isIrreversible && step.kind !== "restore") return { damaged: [], refused: [], changed: false };
+    const unread = new Set(backupsReliedOn(plan, viewOf(planInput)).filter((backup) => !this.#fullyRead.has(backup)));
+    const inRepository = (this.#candidates.inRepository ?? []).filter(({ backup }) => unread.has(backup));
+    const failures: DamagedBackup[] = [];
+    for (const stored of inRepository) {
+      const { backup } = stored;
       unread.delete(backup);
       options.onEvent?.({ kind: "progress", step, text: `verifying ${backup.path}`, seconds: 0 });
       try {
-        await verifyInRepository(options, one, planned.clusterState.later);
-        this.#read.add(backup);
+        await verifyInRepository(options, stored, planInput.clusterState.later);
+        this.#fullyRead.add(backup);
       } catch (error) {
         options.signal?.throwIfAborted();
-        damaged.push({ backup, error: asRelightError(error) });
+        failures.push({ backup, error: asRelightError(error) });
       }
     }
-    // A restore proves its own archive.
-    const local = needsConfirmation(step) ? [...unread] : [];
-    damaged.push(...(await damagedBackups(options, local)));
-    for (const backup of local) this.#read.add(backup);
-    for (const { backup } of damaged) this.#dropped.add(backup);
-    const { refused = [], broken = [] } = Object.groupBy(damaged, ({ error }) =>
-      error.code === "RESTORE_REFUSED" ? "refused" : "broken",
-    );
-    const leftOf = ({ backup, error }: DamagedBackup): ManualCheck => ({
-      step: `backup:${backup.path}`,
-      text: `skipped backup: ${error.message}`,
-      hint: error.hint,
-    });
-    return { changed: remote.length + damaged.length > 0, damaged: broken.map(leftOf), refused: refused.map(leftOf) };
+    // The rest are directories. A plain restore verifies its own archive.
+    if (isIrreversible) {
+      failures.push(...(await findDamagedDirectories(options, [...unread])));
+      for (const backup of unread) this.#fullyRead.add(backup);
+    }
+    for (const { backup } of failures) this.#excluded.add(backup);
+    return {
+      changed: inRepository.length > 0 || failures.length > 0,
+      damaged: failures.filter(({ error }) => error.code !== "RESTORE_REFUSED").map(toManualCheck),
+      refused: failures.filter(({ error }) => error.code === "RESTORE_REFUSED").map(toManualCheck),
+    };
   }
 
   /**
-   * The backup at the path of a plan's step, and the repository's later ones, which are of streams that took its name.
-   * With a `session`, also those from before earlier losses. Oldest first. Throws what reading a backup throws.
+   * Opens the backup that a step names, with the repository's backups to merge into it, oldest first. Those are the
+   * later backups of streams that took the name and, with a `session`, the backups from before earlier losses. Throws
+   * the errors of reading a backup.
    */
   async sourcesAt(path: string, stream: string, session?: Session): Promise<BackupSource[]> {
-    const named = (this.#found.inRepository ?? []).filter(({ backup }) => backup.stream === stream);
-    const chosen = named.find(({ backup }) => backup.path === path);
-    if (!chosen) return directorySources((await readBackup(path)).filter((one) => one.stream === stream));
-    const { repository, entry, backup } = chosen;
-    const own = named.filter((one) => one.entry.account === entry.account && !this.#dropped.has(one.backup));
-    own.sort((a, b) => (a.entry.takenAt < b.entry.takenAt ? -1 : 1));
-    const last = { entry: own.at(-1)?.entry ?? entry };
-    const lost = session && own[0] !== chosen ? await withLosses(repository, session, [last]) : [];
-    const belongs = (one: RepositoryBackup): boolean =>
-      one.entry.takenAt > entry.takenAt
-        ? one.backup.messages > 0
-        : lost.some((state) => isDeepStrictEqual(state.entry.record, one.entry.record));
-    // A mirror must keep the sequences of its origin.
-    const merged = own.filter((one) => one === chosen || (!backup.settings?.mirror && belongs(one)));
-    return merged.map((one) => new RepositorySource(repository, { entry: one.entry, coveredAcksOnly: true }));
+    const sameName = (this.#candidates.inRepository ?? []).filter(({ backup }) => backup.stream === stream);
+    const chosen = sameName.find(({ backup }) => backup.path === path);
+    if (!chosen) return directorySources((await readBackup(path)).filter((stored) => stored.stream === stream));
+    const { repository } = chosen;
+    const history = sameName
+      .filter(({ entry, backup }) => entry.account === chosen.entry.account && !this.#excluded.has(backup))
+      .sort((a, b) => (a.entry.takenAt < b.entry.takenAt ? -1 : 1));
+    const newest = history.at(-1) ?? chosen;
+    const hasOlderBackups = history[0] !== chosen;
+    const beforeLosses =
+      session && hasOlderBackups ? await withLosses(repository, session, [{ entry: newest.entry }]) : [];
+    const isIncluded = (candidate: RepositoryBackup): boolean => {
+      if (candidate === chosen) return true;
+      // A merge renumbers messages, but a mirror must keep the sequences of its origin.
+      if (chosen.backup.settings?.mirror) return false;
+      if (candidate.entry.takenAt > chosen.entry.takenAt) return candidate.backup.messages > 0;
+      return beforeLosses.some(({ entry }) => isDeepStrictEqual(entry.record, candidate.entry.record));
+    };
+    return history
+      .filter(isIncluded)
+      .map(({ entry }) => new RepositorySource(repository, { entry, coveredAcksOnly: true }));
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */
   missedWithoutBackup({ request }: View): readonly MissingStream[] {
-    const counted = new Set(request.backups.map(({ stream }) => stream));
+    const streamsWithUsableBackup = new Set(request.backups.map(({ stream }) => stream));
     const clusters = request.clusterState.later.servers.map(({ cluster }) => cluster);
-    const backups = this.#found.backups
-      .filter(({ backup, cluster }) => !counted.has(backup.stream) && (cluster === null || clusters.includes(cluster)))
+    const backups = this.#candidates.backups
+      .filter(
+        ({ backup, cluster }) =>
+          !streamsWithUsableBackup.has(backup.stream) && (cluster === null || clusters.includes(cluster)),
+      )
       .map(({ backup }) => ({ ...backup, proven: true }));
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
@@ -142,7 +159,7 @@ export class RecoveryBackups {
 
   /** Names of the streams that have any backup, even a damaged one. */
   get streams(): readonly string[] {
-    return backedUpStreamKeys(this.#found);
+    return backedUpStreamKeys(this.#candidates);
   }
 }
 
@@ -154,6 +171,7 @@ async function verifyInRepository(
 ): Promise<void> {
   const source = new RepositorySource(repository, { entry });
   const { config, facts } = await source.describe();
+  // Describe the backup as a directory, so that the same compatibility rules apply to it.
   const stored = {
     stream: backup.stream,
     path: backup.path,
@@ -175,14 +193,16 @@ async function verifyInRepository(
 /**
  * The backups that make a plan's risky steps safe: those it restores from, and those that replace lost replicas. Pure.
  */
-function reliedOn({ steps }: ClusterPlan, view: View): readonly UsableBackup[] {
-  const restored = new Set(
+function backupsReliedOn({ steps }: ClusterPlan, view: View): readonly UsableBackup[] {
+  const restorePaths = new Set(
     steps.flatMap((step) => [step.arguments.backup, ...step.givesUp.map(({ backup }) => backup?.backup)]),
   );
-  const standIns = view.streams
+  const backupsOfStreamsAtRisk = view.streams
     .filter(({ kind }) => kind === "lost" || kind === "unplaced" || kind === "below-quorum" || kind === "leaderless")
     .map(({ account, name }) => coverageOf(view, account, name).backup);
-  return view.request.backups.filter((one) => restored.has(one.path) || standIns.includes(one));
+  return view.request.backups.filter(
+    (backup) => restorePaths.has(backup.path) || backupsOfStreamsAtRisk.includes(backup),
+  );
 }
 
 interface DamagedBackup {
@@ -190,11 +210,17 @@ interface DamagedBackup {
   readonly error: RelightError;
 }
 
+const toManualCheck = ({ backup, error }: DamagedBackup): ManualCheck => ({
+  step: `backup:${backup.path}`,
+  text: `skipped backup: ${error.message}`,
+  hint: error.hint,
+});
+
 /**
  * Reads the archives of these backups and returns the damaged or missing ones. A listed backup may have become
  * unreadable, and a removal may give up the disk with the only other copy. Throws CANCELLED.
  */
-async function damagedBackups(
+async function findDamagedDirectories(
   { signal }: Context,
   backups: readonly UsableBackup[],
 ): Promise<readonly DamagedBackup[]> {
@@ -204,7 +230,7 @@ async function damagedBackups(
       const stored = (await readBackup(backup.path)).filter(({ stream }) => stream === backup.stream);
       if (stored.length === 0)
         throw new RelightError("BACKUP_NOT_FOUND", `${backup.path} no longer contains a backup of ${backup.stream}`);
-      for (const one of stored) await proveArchive(one, { signal });
+      for (const archive of stored) await proveArchive(archive, { signal });
     } catch (error) {
       if (signal?.aborted || !isRelightError(error)) throw error;
       damaged.push({ backup, error });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { givenUpOne, pendingOne, streamStep } from "../../../test/support/scripted-steps.ts";
 import { story, time } from "../../../test/support/sketch-power-cut.ts";
 import {
   backup,
@@ -7,12 +8,14 @@ import {
   n3Gone,
   now,
   remembered,
+  replicated,
   type Situation,
   sketchRequest,
   unanswered,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
 import { type DataGap, emptyReport, isWhole } from "../../restore/plan/loss-report.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 import { lossAfter, lossesBefore, recoveryLossReport } from "./recovery-losses.ts";
@@ -77,5 +80,69 @@ describe("the report of a stream that went back", () => {
     const view = viewOf({ ...sketchRequest({ servers: withSpare, backups }), ledger, clusterState });
     const { onlyInBackup, inNoBackup } = recoveryLossReport(new Map(), ["APP/ORDERS"], view);
     assert.deepEqual([onlyInBackup, inNoBackup.map(({ until }) => until)], [[], [time(20)]]);
+  });
+});
+
+describe("the estimate of a loss", () => {
+  const estimate: DataGap = {
+    account: "APP",
+    stream: "ONE",
+    from: before(3_600_000),
+    until: before(50_000),
+    messages: null,
+    atLeast: 30,
+  };
+  const viewWith = (changes: Partial<Situation>) =>
+    viewOf(sketchRequest({ servers: withSpare, ...n3Gone, ...changes }));
+
+  it("yields only to an exact count that is at least as high, or to a later loss", () => {
+    const combined = (...inNoBackup: DataGap[]) =>
+      lossAfter({ report: { ...emptyReport, inNoBackup }, isRefilled: false, knowsGap: true }, estimate).inNoBackup;
+    const exact = { account: "APP", stream: "ONE", from: null, until: before(60_000), messages: 30 };
+    const laterLoss = { ...exact, from: before(49_999), until: now, messages: 1 };
+    assert.deepEqual(combined(), [estimate]);
+    assert.deepEqual(combined(exact, laterLoss), [exact, laterLoss]);
+    assert.deepEqual(combined({ ...exact, until: now, messages: 29 }), [estimate]);
+    assert.deepEqual(combined({ ...laterLoss, from: estimate.until }), [{ ...estimate, from: estimate.until }]);
+  });
+
+  it("is reused from an earlier step only for the same pending restore or discarded stream", () => {
+    const endOf = (step: PlanStep, owed: typeof pendingOne | null, from = estimate.from) => {
+      const unreported = { "APP/ONE": { ...emptyReport, inNoBackup: [{ ...estimate, from }] } };
+      const view = viewWith({
+        memory: [remembered("ONE", ["n1", "n3"], { owed })],
+        ledger: (ledger) => ({ ...ledger, unreported }),
+      });
+      return lossesBefore(step, view).get("APP/ONE")?.inNoBackup[0]?.until;
+    };
+    const restore = streamStep("restore", "ONE", { arguments: { takenAt: estimate.from } });
+    const discard = { givesUp: [{ ...givenUpOne, backup: null }] };
+    assert.equal(endOf(restore, pendingOne), estimate.until);
+    assert.equal(endOf(restore, pendingOne, before(7_200_000)), now);
+    assert.equal(endOf(restore, null), now);
+    assert.equal(endOf(streamStep("delete-stub", "ONE", discard), null, null), estimate.until);
+    assert.equal(endOf(streamStep("delete-stub", "ONE", { givesUp: [givenUpOne] }), null), now);
+    assert.equal(endOf(streamStep("peer-remove", "ONE", discard), null, null), now);
+    assert.equal(endOf(streamStep("scale-up"), null), undefined);
+  });
+
+  it("calls a stream unrecoverable only if it has no backup and the operator accepted that", () => {
+    const names = ["ACCEPTED", "BACKED_UP", "UNKNOWN"];
+    const view = viewWith({
+      streams: names.map((name) => replicated(name, ["+n1"], "n1", { lastSeq: 0 })),
+      memory: names.map((name) => remembered(name, ["n1"])),
+      backups: [backup("BACKED_UP", 470)],
+      words: { released: ["APP/ACCEPTED"] },
+    });
+    const { onlyInBackup, inNoBackup } = recoveryLossReport(new Map(), ["APP/UNKNOWN", "APP/BACKED_UP"], view);
+    assert.deepEqual(
+      onlyInBackup.map(({ account, stream, reason }) => `${account}/${stream} ${reason}`),
+      ["APP/BACKED_UP failed", "APP/UNKNOWN unchecked"],
+    );
+    assert.deepEqual(
+      inNoBackup.map(({ stream, atLeast }) => `${stream} ${atLeast}`),
+      ["ACCEPTED 500", "BACKED_UP 30"],
+    );
+    assert.deepEqual(recoveryLossReport(new Map([["APP/ACCEPTED", emptyReport]]), [], view), emptyReport);
   });
 });

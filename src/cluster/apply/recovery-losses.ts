@@ -1,3 +1,11 @@
+// Works out how much data a recovery could not restore. A "gap" is the time between a stream's last backup and its
+// loss: messages published then are in no backup. The report is built in three stages, all pure:
+//
+// 1. `lossesBefore` estimates the gap before a step. The estimate goes into the ledger, because no probe can show the
+//    lost stream afterwards, and the run may be killed.
+// 2. `lossAfter` combines the estimate with what the restore has found.
+// 3. `recoveryLossReport` adds the streams that were not restored when the run ends.
+
 import { suggested } from "../../hints/shell-command.ts";
 import {
   type DataGap,
@@ -15,116 +23,168 @@ import type { View } from "../plan/view.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import { streamKey } from "../state/ledger.ts";
 
-type Reports = ReadonlyMap<string, LossReport>;
+type ReportsByStreamKey = ReadonlyMap<string, LossReport>;
 
-/** The server may have lived for this long after it was last heard. */
-const heartbeatMs = 1_000;
-
-/**
- * What is known of the streams that a step gives up or restores, by key. It is noted before the step, because
- * afterwards no probe shows it, and the run may be killed. Pure.
- */
-export function lossesBefore({ kind, target, givesUp, arguments: given }: PlanStep, view: View): Reports {
-  const noted = ({ account, stream }: Named, takenAt: string | null): LossReport => {
-    const key = streamKey(account, stream);
-    // The step that gave up the last replica knew best when its server was lost.
-    const wasGivenUp = view.memory.get(key)?.owed != null || (kind === "delete-stub" && takenAt === null);
-    const earlier = wasGivenUp ? view.request.ledger.unreported?.[key]?.inNoBackup[0] : undefined;
-    const gap = earlier?.from === takenAt ? earlier : gapOf(view, { account, stream }, takenAt);
-    const unchecked = takenAt === null ? emptyReport : uncheckedReport(stream, suggested`relight status`);
-    return inAccount({ ...unchecked, inNoBackup: [gap] }, account);
-  };
-  const { account, stream } = target;
-  if (kind === "restore" && account !== null && stream !== null)
-    return new Map([[streamKey(account, stream), noted({ account, stream }, given.takenAt)]]);
-  return new Map(givesUp.map((one) => [streamKey(one.account, one.stream), noted(one, one.backup?.takenAt ?? null)]));
-}
-
-interface Named {
+interface StreamName {
   readonly account: string;
   readonly stream: string;
 }
 
-/** `takenAt`: the time of the backup that the stream comes back from. Null: it has none. */
-function gapOf(view: View, { account, stream }: Named, takenAt: string | null): DataGap {
-  const until = lostBy(view, streamKey(account, stream));
-  const coverages = (["lost", "last"] as const).map((which) => coverageOf(view, account, stream, which));
-  const { baseline = null, backup = null } = coverages.find((one) => (one.backup?.takenAt ?? null) === takenAt) ?? {};
-  const atLeast = (baseline && heldAfter(baseline, backup?.lastSeq ?? 0)) || undefined;
-  if (takenAt === null) return { stream, from: null, until, messages: null, atLeast, hasNoBackup: true };
-  return { stream, from: takenAt, until: later(until, takenAt), messages: null, atLeast };
+/** A server may have kept running for this long after its last heartbeat. */
+const heartbeatMs = 1_000;
+
+/** The provisional reports for the stream that a step restores, or for those that lose their last replica by it. */
+export function lossesBefore(step: PlanStep, view: View): ReportsByStreamKey {
+  const reports = new Map<string, LossReport>();
+  const { account, stream } = step.target;
+  if (step.kind === "restore" && account !== null && stream !== null) {
+    return reports.set(
+      streamKey(account, stream),
+      provisionalReport(step, view, { account, stream }, step.arguments.takenAt),
+    );
+  }
+  for (const lost of step.givesUp) {
+    reports.set(
+      streamKey(lost.account, lost.stream),
+      provisionalReport(step, view, lost, lost.backup?.takenAt ?? null),
+    );
+  }
+  return reports;
 }
 
-/** Sequences alone would also count values that were overwritten, and jobs that were finished. */
-export const heldAfter = ({ messages, firstSeq, lastSeq }: StreamCounters, sequence: number): number =>
-  Math.max(0, Math.min(messages, lastSeq - sequence, messages - (sequence - firstSeq + 1)));
-
-/** The latest time at which a stream can have been lost: when its servers restarted or fell silent, or else now. */
-function lostBy({ memory, servers, streamsByKey, request }: View, key: string): string {
-  const { loss } = memory.get(key) ?? {};
-  if (loss && streamsByKey.get(key)?.state) return loss.until;
-  const homes = (memory.get(key)?.servers ?? []).map((name) => servers.get(name));
-  const ends = homes.map((home) => (home?.kind === "gone" ? Date.parse(home.aliveUntil) + heartbeatMs : Infinity));
-  const isMoved = (streamsByKey.get(key)?.movedFrom.length ?? 0) > 0;
-  if (ends.length === 0 || isMoved) return request.now;
-  return new Date(Math.min(Math.max(...ends), Date.parse(request.now))).toISOString();
+/** `backupAt` is the time of the backup that the stream will be restored from, or null if it has none. */
+function provisionalReport(step: PlanStep, view: View, name: StreamName, backupAt: string | null): LossReport {
+  const key = streamKey(name.account, name.stream);
+  const isRestorePending = view.memory.get(key)?.owed != null;
+  const isDiscarded = step.kind === "delete-stub" && backupAt === null;
+  // In both cases an earlier step removed the last replica. Its estimate is better, because it still saw the server.
+  const earlierGap = isRestorePending || isDiscarded ? view.request.ledger.unreported?.[key]?.inNoBackup[0] : undefined;
+  const gap = earlierGap?.from === backupAt ? earlierGap : estimateGap(view, name, backupAt);
+  const report = backupAt === null ? emptyReport : uncheckedReport(name.stream, suggested`relight status`);
+  return inAccount({ ...report, inNoBackup: [gap] }, name.account);
 }
 
-const later = (one: string, other: string): string => (Date.parse(one) > Date.parse(other) ? one : other);
-
-/** What a restore tells beside its report. */
-export interface RestoredLoss {
-  readonly report: LossReport;
-  /** The stream got messages that its backup lacks, or will copy them again. So the probes cannot count what is lost. */
-  readonly isRefilled: boolean;
-  /** A report without a gap is right. Otherwise it may only have found what a killed run had restored. */
-  readonly knowsGap: boolean;
+function estimateGap(view: View, name: StreamName, backupAt: string | null): DataGap {
+  const { account, stream } = name;
+  const lostAt = latestLossTime(view, streamKey(account, stream));
+  const atLeast = minLostMessages(view, name, backupAt) || undefined;
+  if (backupAt === null) return { stream, from: null, until: lostAt, messages: null, atLeast, hasNoBackup: true };
+  const until = isAfter(lostAt, backupAt) ? lostAt : backupAt;
+  return { stream, from: backupAt, until, messages: null, atLeast };
 }
 
-/** The report of a restore, with what the probes have seen of the loss. `noted` is from {@link lossesBefore}. Pure. */
-export function lossAfter({ report, isRefilled, knowsGap }: RestoredLoss, noted: DataGap): LossReport {
-  const atLeast = isRefilled ? undefined : noted.atLeast;
-  const narrowed = report.inNoBackup.map((gap): DataGap => {
-    // A gap that begins later is that of another loss.
-    if (Date.parse(gap.from ?? "") > Date.parse(noted.until)) return gap;
-    const until = Date.parse(gap.until) < Date.parse(noted.until) ? gap.until : noted.until;
-    const isCounted = gap.messages !== null && gap.messages >= (atLeast ?? 0);
-    return isCounted ? { ...gap, until } : { ...gap, from: gap.from ?? noted.from, until, messages: null, atLeast };
-  });
-  const inNoBackup = narrowed.length === 0 && (atLeast || !knowsGap) ? [{ ...noted, atLeast }] : narrowed;
-  return inAccount({ ...report, inNoBackup }, noted.account ?? "");
+/** How many messages probes saw in the stream beyond the end of the backup. */
+function minLostMessages(view: View, { account, stream }: StreamName, backupAt: string | null): number {
+  // The backup is either of the lost stream, or of a newer stream that took its name.
+  const coverages = [coverageOf(view, account, stream, "lost"), coverageOf(view, account, stream, "last")];
+  const coverage = coverages.find(({ backup }) => (backup?.takenAt ?? null) === backupAt);
+  return coverage?.baseline ? heldAfter(coverage.baseline, coverage.backup?.lastSeq ?? 0) : 0;
 }
 
 /**
- * The report of a run that ends. `noted`: what the ledger has of this run and of killed ones. `missing`: the keys of the
- * streams that are not back. Pure.
+ * A lower bound for the number of messages after `sequence`. Subtracting sequences alone would also count overwritten
+ * values and finished jobs.
  */
-export function recoveryLossReport(noted: Reports, missing: readonly string[], view: View | null): LossReport {
-  const reports = new Map(noted);
-  if (view === null) return joinReports([...reports.values()]);
-  // A stream that was released needs no step.
-  const released = view.regressions
+export function heldAfter({ messages, firstSeq, lastSeq }: StreamCounters, sequence: number): number {
+  const sequencesUpTo = sequence - firstSeq + 1;
+  const sequencesAfter = lastSeq - sequence;
+  return Math.max(0, Math.min(messages, sequencesAfter, messages - sequencesUpTo));
+}
+
+/** The latest time at which a stream can have been lost: when its servers restarted or died, or else now. */
+function latestLossTime({ memory, servers, streamsByKey, request }: View, key: string): string {
+  const ledgerEntry = memory.get(key);
+  const health = streamsByKey.get(key);
+  if (ledgerEntry?.loss && health?.state) return ledgerEntry.loss.until;
+  const serverNames = ledgerEntry?.servers ?? [];
+  const hasMoved = (health?.movedFrom.length ?? 0) > 0;
+  if (serverNames.length === 0 || hasMoved) return request.now;
+  const deathTimes = serverNames.map((name) => {
+    const server = servers.get(name);
+    return server?.kind === "gone" ? Date.parse(server.aliveUntil) + heartbeatMs : Infinity;
+  });
+  const lastDeath = Math.max(...deathTimes);
+  return new Date(Math.min(lastDeath, Date.parse(request.now))).toISOString();
+}
+
+const isAfter = (time: string, other: string): boolean => Date.parse(time) > Date.parse(other);
+
+/** A restore's loss report, and how far it can be trusted. */
+export interface RestoredLoss {
+  readonly report: LossReport;
+  /** The stream got messages that its backup lacks, or will copy them again, so the estimated count is invalid. */
+  readonly isRefilled: boolean;
+  /** A report without a gap proves that there is none. Otherwise it may only describe what a killed run restored. */
+  readonly knowsGap: boolean;
+}
+
+/** Combines a restore's report with the estimate from {@link lossesBefore}. */
+export function lossAfter(restored: RestoredLoss, estimate: DataGap): LossReport {
+  const atLeast = restored.isRefilled ? undefined : estimate.atLeast;
+  const inNoBackup = combineGaps(restored, { ...estimate, atLeast });
+  return inAccount({ ...restored.report, inNoBackup }, estimate.account ?? "");
+}
+
+function combineGaps({ report, knowsGap }: RestoredLoss, estimate: DataGap): readonly DataGap[] {
+  if (report.inNoBackup.length > 0) return report.inNoBackup.map((gap) => narrowGap(gap, estimate));
+  const probesSawLoss = (estimate.atLeast ?? 0) > 0;
+  return knowsGap && !probesSawLoss ? [] : [estimate];
+}
+
+/** Uses the earlier end time, and the estimated count unless the restore has an exact one that agrees with it. */
+function narrowGap(gap: DataGap, estimate: DataGap): DataGap {
+  const isOfLaterLoss = gap.from !== null && isAfter(gap.from, estimate.until);
+  if (isOfLaterLoss) return gap;
+  const { atLeast } = estimate;
+  const until = isAfter(estimate.until, gap.until) ? gap.until : estimate.until;
+  const hasPlausibleCount = gap.messages !== null && gap.messages >= (atLeast ?? 0);
+  if (hasPlausibleCount) return { ...gap, until };
+  return { ...gap, from: gap.from ?? estimate.from, until, messages: null, atLeast };
+}
+
+/**
+ * The final report of a run. `recorded` has the ledger's reports, from this run and from killed ones. `missingKeys` names
+ * the streams that are still not restored. `view` is null if the run ended before its first plan.
+ */
+export function recoveryLossReport(
+  recorded: ReportsByStreamKey,
+  missingKeys: readonly string[],
+  view: View | null,
+): LossReport {
+  if (view === null) return joinReports([...recorded.values()]);
+  // A stream whose loss was accepted with --allow-loss may have needed no step, and then has no recorded report.
+  const releasedKeys = view.regressions
     .filter(({ kind, account, stream }) => kind !== "consumer-reset" && coverageOf(view, account, stream).released)
     .map(({ account, stream }) => streamKey(account, stream));
-  for (const key of [...released.filter((one) => !noted.has(one)), ...missing]) {
-    const account = key.slice(0, key.lastIndexOf("/"));
-    const stream = key.slice(key.lastIndexOf("/") + 1);
-    const backup = coverageOf(view, account, stream, "lost").backup ?? coverageOf(view, account, stream).backup;
-    const { loss, owed } = view.memory.get(key) ?? {};
-    if (loss && !owed && backup && !hasLostMessages(backup, loss)) {
-      // The stream's backups have nothing to bring back, and the last one may be from after the loss.
-      const gap = { stream, from: null, until: loss.until, messages: null };
-      reports.set(key, inAccount({ ...emptyReport, inNoBackup: [gap] }, account));
-      continue;
-    }
-    const inNoBackup = noted.get(key)?.inNoBackup ?? [gapOf(view, { account, stream }, backup?.takenAt ?? null)];
-    const isSaved = !inNoBackup.some(({ hasNoBackup }) => hasNoBackup);
-    // A backup that is damaged, or that this run was not given, may still have the stream.
-    const isUnknown = !isSaved && !released.includes(key);
-    const report = isUnknown
-      ? uncheckedReport(stream)
-      : { ...(isSaved ? failedReport(stream) : emptyReport), inNoBackup };
-    reports.set(key, inAccount(report, account));
+  const unrecordedKeys = releasedKeys.filter((key) => !recorded.has(key));
+  const reports = new Map(recorded);
+  for (const key of [...unrecordedKeys, ...missingKeys]) {
+    const separator = key.lastIndexOf("/");
+    const name = { account: key.slice(0, separator), stream: key.slice(separator + 1) };
+    const report = unrestoredReport(view, name, recorded.get(key), releasedKeys.includes(key));
+    reports.set(key, inAccount(report, name.account));
   }
-  return joinReports([...reports].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, report]) => report));
+  const sortedByKey = [...reports].sort(([a], [b]) => (a < b ? -1 : 1));
+  return joinReports(sortedByKey.map(([, report]) => report));
+}
+
+function unrestoredReport(
+  view: View,
+  name: StreamName,
+  recorded: LossReport | undefined,
+  isReleased: boolean,
+): LossReport {
+  const { account, stream } = name;
+  const backup = coverageOf(view, account, stream, "lost").backup ?? coverageOf(view, account, stream).backup;
+  const { loss, owed: pendingRestore } = view.memory.get(streamKey(account, stream)) ?? {};
+  if (loss && !pendingRestore && backup && !hasLostMessages(backup, loss)) {
+    // The backup has none of the lost messages. It may be from after the loss, so the gap's start is unknown.
+    return { ...emptyReport, inNoBackup: [{ stream, from: null, until: loss.until, messages: null }] };
+  }
+  const inNoBackup = recorded?.inNoBackup ?? [estimateGap(view, name, backup?.takenAt ?? null)];
+  const hasBackup = !inNoBackup.some(({ hasNoBackup }) => hasNoBackup);
+  if (hasBackup) return { ...failedReport(stream), inNoBackup };
+  if (isReleased) return { ...emptyReport, inNoBackup };
+  // Do not call it unrecoverable: a damaged backup, or one that this run was not given, may still have the stream.
+  return uncheckedReport(stream);
 }

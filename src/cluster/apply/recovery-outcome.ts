@@ -15,17 +15,17 @@ export interface EndedRun {
   readonly seconds: number;
   readonly steps: readonly StepRecord[];
   readonly tally: Tally;
-  /** What a person has to check although the last plan does not mention it. */
+  /** What the operator has to check although the last plan does not mention it. */
   readonly checks: readonly ManualCheck[];
   /** Leftovers of the last plan. */
-  readonly found: readonly LeftOver[];
+  readonly leftovers: readonly LeftOver[];
   readonly plan: ClusterPlan | null;
   /** Streams that hold less than before, or less than their backup, in the last probe. */
   readonly missing: readonly MissingStream[];
   /** Streams that were given up without a backup, because the operator released them. */
   readonly released: readonly string[];
   readonly lossReport: LossReport;
-  /** The streams with fewer replicas, which the operator accepted, in words. Null: none. */
+  /** Describes the under-replicated streams that the operator accepted. Null: none. */
   readonly fewer: string | null;
   readonly ledger: string;
   readonly audit: string;
@@ -35,20 +35,19 @@ export interface EndedRun {
  * The outcome of a run. `status` says how the run ended. Failed steps and leftovers can make the final status worse.
  */
 export function buildRecoveryOutcome(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
-  const { begun, seconds, steps, tally, checks, found, plan, ledger, audit } = run;
+  const { begun, seconds, steps, tally, checks, leftovers, plan, ledger, audit } = run;
   const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, hint: error.hint }));
-  const all = [...checks, ...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);
-  const known = [...new Map(all).values()];
-  const left = [...known, ...stillMissing(run, known)];
+  const reported = withoutDuplicates([...checks, ...deviations, ...leftovers]);
+  const left = [...reported, ...unreportedMissingData(run, reported)];
   const failed = failedIds(status, steps, tally);
-  const settled = settledStatus({ status, failed, left, steps });
+  const finalStatus = resolveStatus({ status, failed, left, steps });
   return {
     format: "relight-cluster-recovery",
     formatVersion: 1,
     begunAt: begun.toISOString(),
     seconds,
-    status: settled,
-    summary: outcomeSummary({ status: settled, steps, failed, left, seconds, plan }, run),
+    status: finalStatus,
+    summary: outcomeSummary({ status: finalStatus, steps, failed, left, seconds, plan }, run),
     steps,
     failed,
     left,
@@ -59,11 +58,17 @@ export function buildRecoveryOutcome(status: RecoveryOutcome["status"], run: End
   };
 }
 
+function withoutDuplicates(items: readonly LeftOver[]): readonly LeftOver[] {
+  const byId = new Map(items.map((item) => [item.step ?? item.text, item]));
+  return [...byId.values()];
+}
+
 /** Missing data that no step mentions. A run that was interrupted may not have reached it yet. */
-function stillMissing({ missing }: EndedRun, known: readonly LeftOver[]): readonly LeftOver[] {
-  const said = new Set(known.map(({ step }) => step?.slice(step.lastIndexOf(":") + 1)));
+function unreportedMissingData({ missing }: EndedRun, reported: readonly LeftOver[]): readonly LeftOver[] {
+  // A step id ends with its stream key, as in "restore:APP/ORDERS".
+  const reportedKeys = new Set(reported.map(({ step }) => step?.slice(step.lastIndexOf(":") + 1)));
   return missing
-    .filter(({ key }) => !said.has(key))
+    .filter(({ key }) => !reportedKeys.has(key))
     .map(({ key, text, hint }) => ({ step: `missing:${key}`, text, hint }));
 }
 
@@ -78,7 +83,7 @@ function failedIds(
   return status === "failed" && last !== undefined && !ids.includes(last.id) ? [...ids, last.id] : ids;
 }
 
-function settledStatus({ status, failed, left, steps }: Omit<Ending, "seconds" | "plan">): RecoveryOutcome["status"] {
+function resolveStatus({ status, failed, left, steps }: Omit<Ending, "seconds" | "plan">): RecoveryOutcome["status"] {
   if (status !== "recovered" && status !== "left") return status;
   if (failed.length > 0) return "failed";
   if (left.length > 0) return "left";
@@ -89,56 +94,59 @@ type Ending = Pick<RecoveryOutcome, "status" | "steps" | "failed" | "left" | "se
 
 /** Says in one sentence how a recovery ended. Pure. */
 function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, run: EndedRun): string {
-  const done = steps.filter(({ state }) => state === "done").length;
-  const many = `${done} ${done === 1 ? "step" : "steps"} completed`;
+  const completedCount = steps.filter(({ state }) => state === "done").length;
+  const completedText = `${completedCount} ${completedCount === 1 ? "step" : "steps"} completed`;
   switch (status) {
     case "whole":
       return plan?.summary ?? "Nothing to do.";
     case "recovered":
-      return `Recovery finished: ${many} in ${seconds.toFixed(1)} s. ${capitalized(wholeExcept(run))}.`;
+      return `Recovery finished: ${completedText} in ${seconds.toFixed(1)} s. ${capitalized(describeFinalState(run))}.`;
     case "left":
-      if (plan?.outlook === "hold") return `${many}. ${plan.summary}`;
+      if (plan?.outlook === "hold") return `${completedText}. ${plan.summary}`;
       return (
-        `${done === 0 ? "No steps were completed" : many}. ${left.length} ` +
+        `${completedCount === 0 ? "No steps were completed" : completedText}. ${left.length} ` +
         `${left.length === 1 ? "item needs" : "items need"} attention.`
       );
     case "failed":
-      return `${many}. ${whatFailed(steps, failed)}`;
+      return `${completedText}. ${describeFailures(steps, failed)}`;
     case "cancelled":
-      if (steps.at(-1)?.state !== "unknown") return `${done === 0 ? "No steps were completed" : many}.`;
+      if (steps.at(-1)?.state !== "unknown")
+        return `${completedCount === 0 ? "No steps were completed" : completedText}.`;
       return (
-        (done === 0 ? "" : `${many}. `) +
+        (completedCount === 0 ? "" : `${completedText}. `) +
         `Step "${stepLabel(steps.at(-1)?.id ?? "")}" was interrupted and its result is unknown.`
       );
   }
 }
 
-function wholeExcept({ fewer, released, lossReport }: EndedRun): string {
+function describeFinalState({ fewer, released, lossReport }: EndedRun): string {
   const state = fewer ?? (isWhole(lossReport) ? "the cluster is healthy" : "the cluster is operational");
   if (released.length === 0) return state;
   const lost = `Accepted data loss: ${shortNameList(released)}`;
   return `${state}. ${lost}`;
 }
 
-function whatFailed(steps: readonly StepRecord[], failed: readonly string[]): string {
+function describeFailures(steps: readonly StepRecord[], failed: readonly string[]): string {
   if (failed.length > 1) return `${failed.length} steps failed: ${failed.map(stepLabel).join(", ")}`;
   return `Step "${stepLabel(failed[0] ?? "")}" failed: ${steps.findLast(({ id }) => id === failed[0])?.error?.message}`;
 }
 
 /**
- * What a person has to check after a step, and later plans cannot see. After a removal: the copies that it loses. After
+ * What the operator has to check after a step, and later plans cannot see. After a removal: the copies that it loses. After
  * a restore: streams that copy from that stream, and consumers that were left to the operator. Pure.
  */
 export function manualChecks(step: PlanStep, { steps }: ClusterPlan, view: View): readonly ManualCheck[] {
   if (step.kind === "peer-remove")
-    return copiesAmong(step.givesUp, view).map((one) => lostCopy(one.account, one.stream));
+    return copiesAmong(step.givesUp, view).map((copy) => lostCopy(copy.account, copy.stream));
   if (step.kind !== "restore" && step.kind !== "restore-consumers") return [];
   const { account, stream } = step.target;
-  const flows = new Set((view.copies.get(`${account}/${stream}`) ?? []).map(({ key }) => `ask:flow:${key}`));
+  const downstreamCheckIds = new Set(
+    (view.copies.get(`${account}/${stream}`) ?? []).map(({ key }) => `ask:flow:${key}`),
+  );
   return steps
     .filter(({ id, target }) => {
-      const ofStream = target.account === account && target.stream === stream;
-      return flows.has(id) || (ofStream && id.startsWith("ask:consumer:"));
+      const isSameStream = target.account === account && target.stream === stream;
+      return downstreamCheckIds.has(id) || (isSameStream && id.startsWith("ask:consumer:"));
     })
     .map(({ id, why, blockers }) => ({ step: id, text: why, hint: blockers[0]?.hint ?? why }));
 }

@@ -1,13 +1,5 @@
 import type { RelightError } from "../../errors.ts";
-import type { Session } from "../../jetstream/session.ts";
-import type { Repository } from "../../repository/repository.ts";
-import { awaitWorkers, watchOf } from "../../restore/job/await-workers.ts";
-import { RestoreLog } from "../../restore/job/restore-log.ts";
-import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
-import { RepositoryJournal } from "../../restore/journal/repository-journal.ts";
-import type { SwapJournal } from "../../restore/journal/swap-journal.ts";
 import type { LossReport } from "../../restore/plan/loss-report.ts";
-import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { timestamp } from "../../system/timestamp.ts";
@@ -27,19 +19,21 @@ import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
-import { type Allowances, isForServer, leftOf, nextRecoveryStep } from "./next-step.ts";
-import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
+import { type Allowances, isForServer, leftOf, type NextStep, nextRecoveryStep } from "./next-step.ts";
+import { performStep } from "./perform-step.ts";
+import { type FailedStep, inOrderOf, performTogether, type TargetOf } from "./perform-together.ts";
 import { isBack, whatChanged } from "./probe-changes.ts";
 import type { RecoveryBackups } from "./recovery-backups.ts";
 import { recoveryLossReport } from "./recovery-losses.ts";
 import { buildRecoveryOutcome, manualChecks } from "./recovery-outcome.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
+import { RestoreResources } from "./restore-resources.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
-import { faultChecks } from "./steps/restore-lost.ts";
-import { isAnswer, streamOfStep, Tally } from "./tally.ts";
+import { leftClusterUnchanged, streamOfStep, Tally } from "./tally.ts";
 
 const defaultMaxWaitMs = 900_000;
+const maxPollMs = 1_000;
 
 interface RecoveryParts {
   readonly places: { readonly audit: string; readonly newBackups: string };
@@ -48,7 +42,23 @@ interface RecoveryParts {
   readonly shared: SharedRecovery | undefined;
 }
 
-/** One run of {@link recoverCluster}. */
+/** A plan, and the input that it was made from. */
+interface Planning {
+  readonly plan: ClusterPlan;
+  readonly planInput: PlanRequest;
+}
+
+/** Why the loop ends. A method that returns null instead asks for another iteration. */
+interface LoopExit {
+  readonly status: RecoveryOutcome["status"];
+  /** The work that is left for the operator. */
+  readonly left: readonly LeftOver[];
+}
+
+/**
+ * One run of {@link recoverCluster}: a reconciliation loop. Each iteration probes the cluster, makes a new plan, and
+ * then either runs one batch of steps or waits. No plan is used twice.
+ */
 export class Recovery {
   readonly #request: RecoveryRequest;
   readonly #options: RecoveryOptions;
@@ -59,25 +69,25 @@ export class Recovery {
   readonly #seconds: () => number;
   readonly #steps: StepRecord[] = [];
   readonly #tally = new Tally();
-  readonly #timer = new SettleTimer();
+  readonly #settleTimer = new SettleTimer();
   readonly #consent: Consent;
-  /** Whole backups that this cluster would not take. They matter only if a stream does not come back. */
-  readonly #refused: LeftOver[] = [];
+  /** Intact backups that this cluster cannot restore. They are reported only if a stream is not recovered. */
+  readonly #refusedBackups: LeftOver[] = [];
   readonly #backups: RecoveryBackups;
   readonly #shared: SharedRecovery | undefined;
-  /** By account: the names of restored streams, with the last sequence in their backup. */
-  readonly #restored = new Map<string, Map<string, number>>();
-  /** For each account: records its restores in the repository. */
-  readonly #restoreLogs = new Map<Session, RestoreLog>();
-  readonly #journals = new Map<Session, Promise<SwapJournal>>();
-  readonly #watched: StreamRestoreResult[] = [];
-  #gapMs = defaultGapMs;
+  readonly #restores: RestoreResources;
+  /** When the run stops waiting, on the monotonic clock. The time that steps take does not count. */
+  #waitDeadline = 0;
+  /** Identifies the current wait, so that it is reported once. */
+  #reportedWait = "";
+  /** The minimum time between the two probes of the next plan. */
+  #probeGapMs = defaultGapMs;
   #plan: ClusterPlan | null = null;
-  #planned: PlanRequest | null = null;
+  #planInput: PlanRequest | null = null;
   /** Streams that were given up without a backup, because the operator released them. */
   readonly #released = new Set<string>();
   /** Streams with fewer replicas than configured, which the operator accepted. */
-  #fewer: string | null = null;
+  #fewerReplicas: string | null = null;
 
   constructor(request: RecoveryRequest, options: RecoveryOptions, { places, log, backups, shared }: RecoveryParts) {
     this.#request = request;
@@ -88,6 +98,7 @@ export class Recovery {
     this.#log = log;
     this.#backups = backups;
     this.#shared = shared;
+    this.#restores = new RestoreResources(request.repository, options);
     this.#consent = new Consent(request.confirm);
     this.#observer = new ClusterObserver(request, options);
   }
@@ -96,74 +107,100 @@ export class Recovery {
     const { words, occasion } = this.#request;
     const evidence = [JSON.stringify(words), ...(occasion === undefined ? [] : [occasion])];
     await this.#log.write({ event: "begun", evidence });
-    const outcome = await this.#go()
+    const outcome = await this.#loop()
       .catch((error: unknown) => {
         if (!this.#options.signal?.aborted) throw error;
-        return this.#outcome("cancelled", []);
+        return this.#finish("cancelled", []);
       })
-      .finally(() => this.#closeRestoreLogs());
+      .finally(() => this.#restores.closeLogs());
     await this.#log.write({ event: "ended", outcome: `${outcome.status}: ${outcome.summary}` });
     return outcome;
   }
 
-  async #go(): Promise<RecoveryOutcome> {
-    const clock = clockOf(this.#options);
-    let waitUntil = clock.monotonic() + (this.#request.maxWaitMs ?? defaultMaxWaitMs);
-    let waited = "";
+  async #loop(): Promise<RecoveryOutcome> {
+    this.#waitDeadline = this.#now() + (this.#request.maxWaitMs ?? defaultMaxWaitMs);
     for (;;) {
       this.#options.signal?.throwIfAborted();
-      const { plan, planned } = await this.#replan();
-      const { step, together, isOverdue, wait, waits, left } = nextRecoveryStep(plan, this.#allowances(planned));
-      const verdict = this.#timer.judge(plan, planned.clusterState.later, clock.monotonic());
-      if (verdict === "over" || (verdict === "wait" && clock.monotonic() >= waitUntil)) {
-        return this.#outcome("left", [
-          ...this.#timer.left(planned.clusterState.later, this.#steps.at(-1)?.id),
-          ...left,
-        ]);
-      }
-      if (verdict === "wait") {
-        this.#gapMs = defaultGapMs;
-        const hold = plan.outlook === "hold" ? plan.steps[0] : undefined;
-        const what = hold ?? this.#timer.changes(planned.clusterState.later);
-        waited = await this.#wait(what, waited, Math.min(settleTimeoutMs, waitUntil - clock.monotonic()));
-        continue;
-      }
-      // The step that holds a restore back may work at the second attempt.
-      if (isOverdue && this.#tally.again()) continue;
-      if (step !== null) {
-        waited = "";
-        const forbidden = (await this.#request.forbid?.(plan, planned)) ?? null;
-        if (forbidden !== null) return this.#outcome("left", [...left, forbidden]);
-        if (await this.#secureBackups(step, plan, planned)) continue;
-        if (await this.#consent.ask(step, plan, planned)) {
-          this.#gapMs = defaultGapMs;
-          continue;
-        }
-        const began = clock.monotonic();
-        // Steps that need a confirmation each are carried out one by one.
-        const isAsked = (one: PlanStep): boolean => this.#consent.isNeeded(one, planned);
-        const batch = isAsked(step) ? [step] : [step, ...together.filter((one) => !isAsked(one))];
-        const before = this.#steps.length;
-        const failures = await performTogether(batch, (one, targetOf) => this.#perform(one, plan, planned, targetOf));
-        this.#steps.push(...inOrderOf(batch, this.#steps.splice(before)));
-        waitUntil += clock.monotonic() - began;
-        if (failures.some(({ error }) => error.code === "CANCELLED")) return this.#outcome("cancelled", left);
-        // Another host has taken over. What this run would do next is out of date.
-        for (const { error } of failures) if (error.code === "LOCKED") throw error;
-        for (const { step: failed, error } of failures) {
-          if (await this.#continuesAfter(failed, error, planned)) continue;
-          return this.#outcome(error.code === "PLAN_OUTDATED" ? "left" : "failed", left);
-        }
-        continue;
-      }
-      const giveUpMs = waitUntil - clock.monotonic();
-      const idle = wait === null || giveUpMs <= 0 || this.#forbids(wait);
-      // Retry failed steps once nothing else can be done. A short wait comes first, a wait for a server does not.
-      if ((idle || isForServer(wait)) && this.#tally.again()) continue;
-      if (wait === null) return this.#outcome(left.length > 0 ? "left" : "recovered", left);
-      if (idle) return this.#outcome("left", [...left, ...waits.map(leftOf)]);
-      waited = await this.#wait(wait, waited, giveUpMs);
+      const exit = await this.#actOn(await this.#replan());
+      if (exit) return this.#finish(exit.status, exit.left);
     }
+  }
+
+  #now(): number {
+    return clockOf(this.#options).monotonic();
+  }
+
+  async #actOn(planning: Planning): Promise<LoopExit | null> {
+    const { plan, planInput } = planning;
+    const probe = planInput.clusterState.later;
+    const next = nextRecoveryStep(plan, this.#allowances(planInput));
+    const stability = this.#settleTimer.judge(plan, probe, this.#now());
+    if (stability === "wait" && this.#now() < this.#waitDeadline) {
+      await this.#waitForStability(planning);
+      return null;
+    }
+    if (stability !== "settled") {
+      return { status: "left", left: [...this.#settleTimer.left(probe, this.#steps.at(-1)?.id), ...next.left] };
+    }
+    // Before a restore runs out of order, retry the failed step that it was waiting for.
+    if (next.isOverdue && this.#tally.scheduleRetries()) return null;
+    return next.step === null ? this.#waitOrFinish(next) : this.#runIfAllowed(next.step, next, planning);
+  }
+
+  async #runIfAllowed(step: PlanStep, { together, left }: NextStep, planning: Planning): Promise<LoopExit | null> {
+    const { plan, planInput } = planning;
+    this.#reportedWait = "";
+    const veto = await this.#request.forbid?.(plan, planInput);
+    if (veto) return { status: "left", left: [...left, veto] };
+    const needsNewPlan = await this.#verifyBackups(step, planning);
+    if (needsNewPlan) return null;
+    const wasPrompted = await this.#consent.ask(step, plan, planInput);
+    if (wasPrompted) {
+      // The answer may have taken hours, so the step runs only if the next plan has it too.
+      this.#probeGapMs = defaultGapMs;
+      return null;
+    }
+    // A confirmation covers one step, so steps that need one are never batched.
+    const needsConsent = (candidate: PlanStep): boolean => this.#consent.isNeeded(candidate, planInput);
+    const batch = needsConsent(step) ? [step] : [step, ...together.filter((other) => !needsConsent(other))];
+    const failures = await this.#runBatch(batch, planning);
+    const status = await this.#handleFailures(failures, planInput);
+    return status === null ? null : { status, left };
+  }
+
+  async #runBatch(batch: readonly PlanStep[], planning: Planning): Promise<readonly FailedStep[]> {
+    const startedAt = this.#now();
+    const earlierCount = this.#steps.length;
+    const failures = await performTogether(batch, (step, targetOf) => this.#perform(step, planning, targetOf));
+    const newRecords = this.#steps.splice(earlierCount);
+    this.#steps.push(...inOrderOf(batch, newRecords));
+    this.#waitDeadline += this.#now() - startedAt;
+    return failures;
+  }
+
+  /** Returns the status with which the run ends, or null if it continues. */
+  async #handleFailures(failures: readonly FailedStep[], planInput: PlanRequest): Promise<LoopExit["status"] | null> {
+    if (failures.some(({ error }) => error.code === "CANCELLED")) return "cancelled";
+    // Fencing: another host has taken over, so this run must not do anything more.
+    for (const { error } of failures) if (error.code === "LOCKED") throw error;
+    for (const { step, error } of failures) {
+      if (await this.#continuesAfter(step, error, planInput)) continue;
+      return error.code === "PLAN_OUTDATED" ? "left" : "failed";
+    }
+    return null;
+  }
+
+  /** For a plan in which no step can run. */
+  async #waitOrFinish({ wait, waits, left }: NextStep): Promise<LoopExit | null> {
+    const giveUpMs = this.#waitDeadline - this.#now();
+    const canWait = wait !== null && giveUpMs > 0 && !this.#isUnapprovedWait(wait);
+    // Failed steps are retried last: after a short wait, but before a wait for a server, which can be long.
+    const isRetryDue = !canWait || isForServer(wait);
+    if (isRetryDue && this.#tally.scheduleRetries()) return null;
+    if (wait === null) return { status: left.length > 0 ? "left" : "recovered", left };
+    if (!canWait) return { status: "left", left: [...left, ...waits.map(leftOf)] };
+    await this.#pauseForStep(wait, giveUpMs);
+    return null;
   }
 
   #allowances({ clusterState, ledger }: PlanRequest): Allowances {
@@ -176,53 +213,64 @@ export class Recovery {
     return { accounts, only: this.#request.only, done, failed, declined, deleted: new Set(deleted) };
   }
 
-  /** Waits a moment for a step, or for changes in the cluster to pass. Reports a new wait, and returns its id. */
-  async #wait(what: PlanStep | readonly string[], waited: string, giveUpMs: number): Promise<string> {
-    const { onEvent } = this.#options;
-    const step = "id" in what ? what : null;
-    const id = step?.id ?? String(what);
-    if (waited !== id) {
-      await this.#log.write(step ? { event: "waiting", step } : { event: "waiting", outcome: id });
-      onEvent?.(step ? { kind: "waiting", step, giveUpMs } : { kind: "changed", changes: what as readonly string[] });
+  /** Pauses for one poll interval while the cluster is unstable, for example during an election. */
+  async #waitForStability({ plan, planInput }: Planning): Promise<void> {
+    this.#probeGapMs = defaultGapMs;
+    const holdStep = plan.outlook === "hold" ? plan.steps[0] : undefined;
+    if (holdStep) return this.#pauseForStep(holdStep, Math.min(settleTimeoutMs, this.#waitDeadline - this.#now()));
+    const changes = this.#settleTimer.changes(planInput.clusterState.later);
+    const summary = changes.join();
+    if (this.#reportedWait !== summary) {
+      this.#reportedWait = summary;
+      await this.#log.write({ event: "waiting", outcome: summary });
+      this.#options.onEvent?.({ kind: "changed", changes });
     }
-    await pause(this.#options, Math.min(1_000, step?.verify.pollMs ?? 1_000));
-    return id;
+    await pause(this.#options, maxPollMs);
+  }
+
+  async #pauseForStep(step: PlanStep, giveUpMs: number): Promise<void> {
+    if (this.#reportedWait !== step.id) {
+      this.#reportedWait = step.id;
+      await this.#log.write({ event: "waiting", step });
+      this.#options.onEvent?.({ kind: "waiting", step, giveUpMs });
+    }
+    await pause(this.#options, Math.min(maxPollMs, step.verify.pollMs));
   }
 
   /** Whether the recovery continues after this step failed. */
   async #continuesAfter(step: PlanStep, error: RelightError, { clusterState }: PlanRequest): Promise<boolean> {
-    const now = await this.#observer.probe();
-    // If it was back before the request was sent, nothing has happened that is worth another probe.
-    const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} is back online`] : [];
-    const changes = [...back, ...whatChanged(clusterState.later, now)];
+    const probe = await this.#observer.probe();
+    // A server's return counts as a change only after its removal was requested.
+    const rejoined =
+      error.code === "STEP_UNVERIFIED" && isBack(step, probe) ? [`${step.target.server} is back online`] : [];
+    const changes = [...rejoined, ...whatChanged(clusterState.later, probe)];
     const verdict = this.#tally.fail(step, error, changes.length > 0);
     // The step may have taken effect after all. The next plan shows it.
-    if (verdict === "look-again") {
-      const at = this.#steps.findLastIndex(({ id }) => id === step.id);
-      this.#steps[at] = { ...(this.#steps[at] as StepRecord), state: "unknown" };
+    if (verdict === "replan") {
+      const index = this.#steps.findLastIndex(({ id }) => id === step.id);
+      this.#steps[index] = { ...(this.#steps[index] as StepRecord), state: "unknown" };
       this.#options.onEvent?.({ kind: "changed", changes });
     }
-    if (verdict !== "go-on" || !isAnswer(error)) this.#gapMs = defaultGapMs;
+    if (verdict !== "continue" || !leftClusterUnchanged(error)) this.#probeGapMs = defaultGapMs;
     return verdict !== "stop";
   }
 
   /** True if the backups that the plan relies on have changed. A new plan is needed then. */
-  async #secureBackups(step: PlanStep, plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
-    const { damaged, refused, changed } = await this.#backups.secure(step, plan, planned, this.#options);
-    if (damaged.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => withChecks(ledger, damaged));
-    this.#refused.push(...refused);
+  async #verifyBackups(step: PlanStep, { plan, planInput }: Planning): Promise<boolean> {
+    const { damaged, refused, changed } = await this.#backups.verifyBefore(step, plan, planInput, this.#options);
+    await this.#addChecks(damaged);
+    this.#refusedBackups.push(...refused);
     for (const { text } of [...damaged, ...refused]) await this.#log.write({ event: "planned", outcome: text });
     return changed;
   }
 
   /** True for a wait for a server that is not in the given plan: its author has not agreed to it. */
-  #forbids({ id }: PlanStep): boolean {
+  #isUnapprovedWait({ id }: PlanStep): boolean {
     return isForServer({ id }) && this.#request.only !== undefined && !this.#request.only.has(id);
   }
 
-  /** Makes a new plan. Returns it with the request that it was made from. */
-  async #replan(): Promise<{ readonly plan: ClusterPlan; readonly planned: PlanRequest }> {
-    const clusterState = await this.#observer.clusterState(this.#gapMs);
+  async #replan(): Promise<Planning> {
+    const clusterState = await this.#observer.clusterState(this.#probeGapMs);
     const backups = await this.#backups.backups(clusterState.later, {
       signal: this.#options.signal,
       onReading: (count, bytes) => this.#options.onEvent?.({ kind: "reading-backups", count, bytes }),
@@ -231,7 +279,7 @@ export class Recovery {
     const accept = this.#plan === null ? this.#request.accept : [];
     const isLost = (key: string): boolean => isNamedByOperator(this.#request.words, key);
     const ledger = await mergeLedgerFile(this.#request.ledger, clusterState, accept, this.#backups.streams, isLost);
-    const planned: PlanRequest = {
+    const planInput: PlanRequest = {
       clusterState,
       ledger,
       backups,
@@ -239,134 +287,89 @@ export class Recovery {
       thresholds: this.#request.thresholds ?? defaultThresholds,
       now: timestamp(this.#options),
     };
-    const plan = planCluster(planned);
-    const changed = signature(plan) !== (this.#plan === null ? "" : signature(this.#plan));
+    const plan = planCluster(planInput);
+    const changed = this.#plan === null || signature(plan) !== signature(this.#plan);
     this.#plan = plan;
-    this.#planned = planned;
-    this.#fewer = fewerReplicas(viewOf(planned));
+    this.#planInput = planInput;
+    this.#fewerReplicas = fewerReplicas(viewOf(planInput));
     if (changed) {
-      await this.#log.write({ event: "planned", outcome: plan.summary, evidence: plan.steps.map(shortly) });
-      this.#options.onEvent?.({ kind: "planned", plan, missing: this.#missing().map(({ key }) => key) });
+      await this.#log.write({ event: "planned", outcome: plan.summary, evidence: plan.steps.map(summarizeStep) });
+      this.#options.onEvent?.({ kind: "planned", plan, missing: this.#missingStreams().map(({ key }) => key) });
     }
-    return { plan, planned };
+    return { plan, planInput };
   }
 
-  #restoreLogOf(account: Session): RestoreLog {
-    const onUnrecorded = (text: string): void => this.#options.onEvent?.({ kind: "warning", text });
-    const log =
-      this.#restoreLogs.get(account) ?? new RestoreLog(account, { repository: this.#request.repository, onUnrecorded });
-    this.#restoreLogs.set(account, log);
-    return log;
-  }
-
-  async #closeRestoreLogs(): Promise<void> {
-    for (const log of this.#restoreLogs.values()) await log[Symbol.asyncDispose]();
-    this.#restoreLogs.clear();
-  }
-
-  /** Waits once for the workers of all restored streams, so that no step has to. Those that stay away become checks. */
-  async #awaitWorkers(): Promise<void> {
-    const watched = this.#watched.splice(0);
-    if (watched.length === 0) return;
-    await this.#closeRestoreLogs();
-    const tell = (stream: string, text: string): void =>
-      this.#options.onEvent?.({ kind: "notice", text: `${stream}: ${text}` });
-    const onEvent = (event: StreamRestoreEvent): void =>
-      void (event.kind === "notice" && tell(event.stream, event.text));
-    const seen = await awaitWorkers({ signal: this.#options.signal, onEvent }, watched);
-    for (const one of watched) for (const note of (await watchOf(one)?.findings)?.notes ?? []) tell(one.stream, note);
-    const checks = seen.flatMap((result) => faultChecks(result.stream, result));
-    if (checks.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => withChecks(ledger, checks));
-  }
-
-  async #perform(
-    step: PlanStep,
-    plan: ClusterPlan,
-    planned: PlanRequest,
-    targetOf: TargetOf,
-  ): Promise<RelightError | null> {
-    const account = sessionOf(step, planned.clusterState.later, this.#request);
-    const restored = this.#restored.get(step.target.account ?? "") ?? new Map<string, number>();
-    this.#restored.set(step.target.account ?? "", restored);
-    const { repository, words } = this.#request;
-    const isAskedFor = isNamedByOperator(words, streamOfStep(step.target) ?? "");
+  async #perform(step: PlanStep, { plan, planInput }: Planning, targetOf: TargetOf): Promise<RelightError | null> {
+    const probe = planInput.clusterState.later;
+    const session = sessionOf(step, probe, this.#request);
+    // Backups from before earlier losses are merged in only if the operator asked for the stream.
+    const isRequested = isNamedByOperator(this.#request.words, streamOfStep(step.target) ?? "");
     const { record, backups, error } = await performStep(step, {
-      request: { ...this.#request, account },
-      target: account && (() => targetOf(account)),
+      ...this.#restores.forAccount(step.target.account ?? "", session),
+      request: { ...this.#request, account: session },
+      target: session && (() => targetOf(session)),
       options: this.#options,
-      planned,
-      checks: manualChecks(step, plan, viewOf(planned)),
+      planned: planInput,
+      checks: manualChecks(step, plan, viewOf(planInput)),
       observer: this.#observer,
-      sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isAskedFor ? account : undefined),
-      snapshots:
-        account && repository && !repository.store.asOf
-          ? async () => ({ repository, journal: await this.#journalOf(account, repository) })
-          : undefined,
+      sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isRequested ? session : undefined),
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,
-      restored,
-      restoredIn: (other) => this.#restored.get(other),
-      sessionOf: (other) => sessionsByAccount(planned.clusterState.later, this.#request).get(other),
-      watched: this.#watched,
-      restoreLog: account && this.#restoreLogOf(account),
+      sessionOf: (account) => sessionsByAccount(probe, this.#request).get(account),
     });
     this.#steps.push(record);
     this.#backups.add(backups);
     if (error !== null) return error;
     this.#tally.done.add(step.id);
-    for (const { account: of, stream, backup } of step.givesUp)
-      if (backup === null) this.#released.add(`${of}/${stream}`);
-    this.#gapMs = gapAfter(step);
+    for (const { account, stream, backup } of step.givesUp) {
+      if (backup === null) this.#released.add(streamKey(account, stream));
+    }
+    this.#probeGapMs = gapAfter(step);
     return null;
   }
 
-  /** Opened once, because it reads the record of every restore. */
-  #journalOf(account: Session, repository: Repository): Promise<SwapJournal> {
-    const opened = this.#journals.get(account) ?? RepositoryJournal.open(repository, account);
-    this.#journals.set(account, opened);
-    opened.catch(() => this.#journals.delete(account));
-    return opened;
-  }
-
-  #missing(): readonly MissingStream[] {
-    const view = this.#planned && viewOf(this.#planned);
+  #missingStreams(): readonly MissingStream[] {
+    const view = this.#planInput && viewOf(this.#planInput);
     return view === null ? [] : [...findMissingStreams(view), ...this.#backups.missedWithoutBackup(view)];
   }
 
-  /** Takes the checks out of the ledger, also those of a killed run. */
+  async #addChecks(checks: readonly ManualCheck[]): Promise<void> {
+    if (checks.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => withChecks(ledger, checks));
+  }
+
+  /** Removes the manual checks from the ledger and returns them, including those of killed runs. */
   async #takeChecks(status: RecoveryOutcome["status"]): Promise<readonly ManualCheck[]> {
     const { checks = [] } = (await readLedgerFile(this.#request.ledger)) ?? {};
-    // Ctrl-C also ends the reader of a pipe, so nobody may see this outcome.
+    // Ctrl-C also ends the reader of a pipe, so this outcome may go unseen. Keep the checks for the next run.
     if (checks.length === 0 || status === "cancelled") return checks;
     for (const { text } of checks) await this.#log.write({ event: "planned", outcome: text });
     await changeLedgerFile(this.#request.ledger, (ledger) => ({ ...ledger, checks: undefined }));
     return checks;
   }
 
-  /** Takes the reports of streams out of the ledger, also those of a killed run. Those of missing streams stay. */
+  /** Does the same for loss reports. The report of a stream that is still missing stays in the ledger. */
   async #takeLossReport(status: RecoveryOutcome["status"], missing: readonly MissingStream[]): Promise<LossReport> {
     const { unreported = {} } = (await readLedgerFile(this.#request.ledger)) ?? {};
-    const keys = missing.map(({ key }) => key);
-    const told = Object.keys(unreported).filter((key) => !keys.includes(key));
-    if (told.length > 0 && status !== "cancelled")
-      await changeLedgerFile(this.#request.ledger, (ledger) =>
-        withUnreported(
-          ledger,
-          told.map((key) => [key, undefined]),
-        ),
-      );
-    return recoveryLossReport(new Map(Object.entries(unreported)), keys, this.#planned && viewOf(this.#planned));
+    const missingKeys = missing.map(({ key }) => key);
+    const finishedKeys = Object.keys(unreported).filter((key) => !missingKeys.includes(key));
+    if (finishedKeys.length > 0 && status !== "cancelled") {
+      const removals = finishedKeys.map((key) => [key, undefined] as const);
+      await changeLedgerFile(this.#request.ledger, (ledger) => withUnreported(ledger, removals));
+    }
+    const view = this.#planInput && viewOf(this.#planInput);
+    return recoveryLossReport(new Map(Object.entries(unreported)), missingKeys, view);
   }
 
-  async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
-    await this.#awaitWorkers();
+  async #finish(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
+    await this.#addChecks(await this.#restores.awaitWorkers());
     const checks = await this.#takeChecks(status);
-    const missing = this.#missing();
+    const missing = this.#missingStreams();
     const lossReport = await this.#takeLossReport(status, missing);
-    const found = [
+    const isFullyRecovered = status === "recovered" && this.#released.size === 0;
+    const leftovers = [
       ...left,
-      ...(status === "recovered" && this.#released.size === 0 ? [] : this.#refused),
+      ...(isFullyRecovered ? [] : this.#refusedBackups),
       ...(await endSharedRecovery(this.#shared)),
     ];
     return buildRecoveryOutcome(status, {
@@ -375,11 +378,11 @@ export class Recovery {
       released: [...this.#released].sort(),
       begun: this.#began,
       seconds: this.#seconds(),
-      fewer: this.#fewer,
+      fewer: this.#fewerReplicas,
       steps: this.#steps,
       tally: this.#tally,
       checks,
-      found,
+      leftovers,
       plan: this.#plan,
       ledger: this.#request.ledger,
       audit: this.#places.audit,
@@ -387,5 +390,5 @@ export class Recovery {
   }
 }
 
-const shortly = ({ id, state }: PlanStep): string => `${id} ${state}`;
-const signature = ({ outlook, steps }: ClusterPlan): string => JSON.stringify([outlook, steps.map(shortly)]);
+const summarizeStep = ({ id, state }: PlanStep): string => `${id} ${state}`;
+const signature = ({ outlook, steps }: ClusterPlan): string => JSON.stringify([outlook, steps.map(summarizeStep)]);

@@ -11,11 +11,10 @@ import type { LeftOver } from "./recovery-request.ts";
  */
 export const settleTimeoutMs = 45_000;
 
-/** Tells a short disturbance, which any cluster can have during a recovery, from a state that only a person can end. */
+/** Debounces instability during a recovery: waits out a transient failure, and gives up on a lasting one. */
 export class SettleTimer {
-  #since: number | null = null;
-  /** The last probe in which something could be done, or nothing had to be. */
-  #calm: Probe | null = null;
+  #unstableSince: number | null = null;
+  #lastStableProbe: Probe | null = null;
 
   /**
    * Judges a plan and the probe that it was made from. `settled`: continue. `wait`: do nothing and look again. `over`:
@@ -23,24 +22,28 @@ export class SettleTimer {
    */
   judge(plan: ClusterPlan, probe: Probe, nowMs: number): "settled" | "wait" | "over" {
     // If the servers have never answered, the credential is wrong or missing. Waiting does not help.
-    if (this.#calm === null && !isKnown(probe.sight.system)) return "over";
-    const leaderless = isKnown(probe.meta) && probe.meta.leader === null;
-    // The meta group had a leader a moment ago, so it is electing one. Steps for a group without a leader do not apply.
-    const electing = leaderless && this.#calm !== null && isKnown(this.#calm.meta) && this.#calm.meta.leader !== null;
-    // An account may be silent because its connection moved to another server. Its credential is not missing.
-    const unheard = this.#calm !== null && unheardAccounts(this.#calm, probe).length > 0;
-    if (plan.outlook !== "hold" && !electing && !unheard) {
-      this.#since = null;
-      this.#calm = probe;
-      return "settled";
-    }
-    this.#since ??= nowMs;
-    return nowMs - this.#since < settleTimeoutMs ? "wait" : plan.outlook === "hold" ? "over" : this.#accept(probe);
+    if (this.#lastStableProbe === null && !isKnown(probe.sight.system)) return "over";
+    const isOnHold = plan.outlook === "hold";
+    if (!isOnHold && !this.#isDisturbed(probe)) return this.#markStable(probe);
+    this.#unstableSince ??= nowMs;
+    if (nowMs - this.#unstableSince < settleTimeoutMs) return "wait";
+    // A state that lasts this long is permanent. Unless it is on hold, the plan now decides what to do about it.
+    return isOnHold ? "over" : this.#markStable(probe);
   }
 
-  /** What got worse since something could last be done, for a person. Empty if nothing did. */
+  #isDisturbed(probe: Probe): boolean {
+    if (this.#lastStableProbe === null) return false;
+    const hadLeader = isKnown(this.#lastStableProbe.meta) && this.#lastStableProbe.meta.leader !== null;
+    const isLeaderless = isKnown(probe.meta) && probe.meta.leader === null;
+    // An election is in progress, so the steps for a meta group without a leader do not apply yet.
+    if (hadLeader && isLeaderless) return true;
+    // An account may be silent only because its connection is moving to another server.
+    return unheardAccounts(this.#lastStableProbe, probe).length > 0;
+  }
+
+  /** What got worse since the cluster was last stable. Empty if nothing did. */
   changes(now: Probe): readonly string[] {
-    return this.#calm === null ? [] : whatChanged(this.#calm, now);
+    return this.#lastStableProbe === null ? [] : whatChanged(this.#lastStableProbe, now);
   }
 
   /** The same changes as leftovers, to explain why the recovery stopped. `step`: the last step that was begun. */
@@ -53,10 +56,9 @@ export class SettleTimer {
     return [{ step: null, text, hint: "Fix the problem, then rerun the command to resume." }];
   }
 
-  /** A state that lasts this long is permanent. The plan now decides what to do about it. */
-  #accept(probe: Probe): "settled" {
-    this.#since = null;
-    this.#calm = probe;
+  #markStable(probe: Probe): "settled" {
+    this.#unstableSince = null;
+    this.#lastStableProbe = probe;
     return "settled";
   }
 }

@@ -4,7 +4,7 @@ import { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { LeftOver, RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";
 
 /**
- * Takes over the pending work in the request's repository. Undefined: there is none. Throws the repository's errors.
+ * Takes over the pending work in the request's repository. Undefined without one. Throws the repository's errors.
  */
 export async function openSharedRecovery(
   { repository, system, ledger }: Pick<RecoveryRequest, "repository" | "system" | "ledger">,
@@ -20,7 +20,7 @@ export async function openSharedRecovery(
   return undefined;
 }
 
-/** Writes the end of a run to the repository. Returns what another host would not know. */
+/** Writes the end of a run to the repository. Returns the problems that could mislead a run on another host. */
 export async function endSharedRecovery(shared: SharedRecovery | undefined): Promise<readonly LeftOver[]> {
   const left: LeftOver[] = (shared?.damaged ?? []).map((name) => ({
     step: null,

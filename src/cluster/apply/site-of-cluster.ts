@@ -12,9 +12,10 @@ import { nameList } from "../../text/text.ts";
 import type { ClusterSession } from "./cluster-session.ts";
 
 /**
- * The repository as the cluster's site sees it. A cluster in trouble cannot list its streams, so only names count.
- * `name`: what a person calls it. Throws SITE_MISMATCH if the repository has only other sites, SITE_UNDECIDED, and what `identifySite`
- * throws.
+ * Narrows a repository to the site that this cluster belongs to. A failed cluster cannot list its streams, so it is
+ * identified by names alone. `name` is the site that the operator specified, if any.
+ *
+ * Throws SITE_MISMATCH if the repository has only other sites, SITE_UNDECIDED, and the errors of `identifySite`.
  */
 export async function siteOfCluster(
   context: Context,
@@ -24,17 +25,19 @@ export async function siteOfCluster(
 ): Promise<Repository> {
   const connection = account?.connection ?? system;
   if (connection === undefined) return repository;
+  // Throws for an unknown name.
   if (name !== undefined) siteNamed(await readSites(repository), name);
   const request = { name, preferred: repository.site?.number, dryRun: true };
-  const { site, sites, servers, before } = await identifySite(context, repository, { connection }, request);
+  const { site, sites, servers, before: knownSite } = await identifySite(context, repository, { connection }, request);
   const claim = doubtAbout(sites, site);
-  // Without streams to compare, each unknown server of the cluster would be a claim.
-  if (claim?.other && !before && !claim.displacedAt) return repository.ofSite(claim.other);
+  // A claim means that these servers resemble another site. Without streams to compare, every server that the
+  // repository has not seen yet would raise one, so treat such a server as part of that site.
+  if (claim?.other && !knownSite && !claim.displacedAt) return repository.ofSite(claim.other);
   if (claim) throw undecided(claim, "cluster recovery");
-  const known = (await sitesWithBackups(repository)).filter(({ stays }) => stays.length > 0);
-  const [first] = known;
-  if (first === undefined || before) return repository.ofSite(site);
-  const names = nameList(known.map((one) => one.name));
+  const backedUpSites = (await sitesWithBackups(repository)).filter(({ stays }) => stays.length > 0);
+  const [first] = backedUpSites;
+  if (first === undefined || knownSite) return repository.ofSite(site);
+  const names = nameList(backedUpSites.map((candidate) => candidate.name));
   throw new RelightError(
     "SITE_MISMATCH",
     `the repository contains backups of ${names}, but not of ${serversText(servers)}`,

@@ -27,7 +27,7 @@ const refused = new RelightError("RESTORE_REFUSED", "no room");
 describe("the record of a run's steps", () => {
   it("CA-08: lets other streams continue after a failure of one stream's own step", () => {
     for (const kind of ["restore", "delete-stub", "scale-up", "back-up-first", "salvage"] as const) {
-      assert.equal(new Tally().fail(as(kind), refused, false), "go-on");
+      assert.equal(new Tally().fail(as(kind), refused, false), "continue");
     }
     for (const kind of ["scale-down", "move", "cancel-move", "evacuate", "meta-rescue"] as const) {
       assert.equal(new Tally().fail(as(kind), refused, false), "stop");
@@ -37,7 +37,7 @@ describe("the record of a run's steps", () => {
 
   it("CA-09: asks for another probe, once, if the cluster changed during a step", () => {
     const tally = new Tally();
-    assert.equal(tally.fail(removal, timeout, true), "look-again");
+    assert.equal(tally.fail(removal, timeout, true), "replan");
     assert.equal(tally.fail(removal, timeout, true), "stop");
     assert.deepEqual(tally.failures, []);
   });
@@ -48,11 +48,11 @@ describe("the record of a run's steps", () => {
     tally.fail(restore, timeout, false);
     tally.fail(as("restore", { stream: "TWO" }), refused, false);
     assert.deepEqual([...tally.failed.keys()], ["APP/ONE", "APP/TWO"]);
-    assert.equal(tally.again(), true);
+    assert.equal(tally.scheduleRetries(), true);
     assert.deepEqual([...tally.failed.keys()], ["APP/TWO"]);
     assert.deepEqual([...tally.done], ["peer-remove:n3", "delete-stub:APP/LONE"]);
     tally.fail(restore, timeout, false);
-    assert.equal(tally.again(), false);
+    assert.equal(tally.scheduleRetries(), false);
     assert.deepEqual(tally.failures.map(({ error }) => error.code).sort(), ["RESTORE_REFUSED", "TIMEOUT"]);
   });
 
@@ -60,8 +60,8 @@ describe("the record of a run's steps", () => {
     const tally = new Tally();
     tally.fail(as("delete-stub"), new RelightError("PLAN_OUTDATED", "it holds messages"), false);
     assert.deepEqual([tally.failures.length, tally.deviations.length], [0, 1]);
-    assert.equal(tally.again(), true, "a new plan may explain it");
+    assert.equal(tally.scheduleRetries(), true, "a new plan may explain it");
     tally.fail(as("delete-stub"), new RelightError("PLAN_OUTDATED", "it holds messages"), false);
-    assert.deepEqual([tally.again(), tally.deviations.length], [false, 1]);
+    assert.deepEqual([tally.scheduleRetries(), tally.deviations.length], [false, 1]);
   });
 });

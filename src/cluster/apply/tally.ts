@@ -9,7 +9,7 @@ export interface Failure {
 }
 
 /** Steps that change only their own stream. If one fails, the others are as safe as before. */
-const ofOneStream: ReadonlySet<PlanStep["kind"]> = new Set([
+const singleStreamKinds: ReadonlySet<PlanStep["kind"]> = new Set([
   "restore",
   "restore-consumers",
   "delete-stub",
@@ -21,7 +21,7 @@ const ofOneStream: ReadonlySet<PlanStep["kind"]> = new Set([
  * Errors that may not occur on a second attempt, which has a new plan: a server died during the step, did not answer in
  * time, or answered for an old copy.
  */
-const passing: ReadonlySet<ErrorCode> = new Set([
+const transientCodes: ReadonlySet<ErrorCode> = new Set([
   "PLAN_OUTDATED",
   "TIMEOUT",
   "CONNECTION_LOST",
@@ -33,7 +33,7 @@ const passing: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** True for errors that prove that nothing in the cluster was changed. */
-export const isAnswer = ({ code }: Pick<RelightError, "code">): boolean =>
+export const leftClusterUnchanged = ({ code }: Pick<RelightError, "code">): boolean =>
   ["RESTORE_REFUSED", "PLAN_OUTDATED", "ARCHIVE_DAMAGED", "ARCHIVE_UNSUPPORTED", "FILE_SYSTEM"].includes(code);
 
 /** The key of the step's stream. Null if the step is not about a stream. */
@@ -46,37 +46,40 @@ export class Tally {
   readonly done = new Set<string>();
   /** By stream key. */
   readonly failed = new Map<string, Failure>();
-  readonly #tried = new Set<string>();
+  /** The stream keys and step ids that have used their one retry. */
+  readonly #retried = new Set<string>();
 
   /**
-   * Records a failure and returns what follows. `go-on`: only this stream is affected, so other steps continue.
-   * `look-again`: the cluster changed during the step, so the failure may mean nothing. Returned once for each step.
+   * Records a failure and returns what follows. `continue`: only this stream is affected, so other steps continue.
+   * `replan`: the cluster changed during the step, so the failure may mean nothing. Returned once for each step.
    * `stop`: any other failure.
    */
-  fail(step: PlanStep, error: Failure["error"], changed: boolean): "go-on" | "look-again" | "stop" {
+  fail(step: PlanStep, error: Failure["error"], hasClusterChanged: boolean): "continue" | "replan" | "stop" {
     const key = streamOfStep(step.target);
-    if (key !== null && ofOneStream.has(step.kind)) {
+    if (key !== null && singleStreamKinds.has(step.kind)) {
       this.failed.set(key, { step: step.id, error });
-      return "go-on";
+      return "continue";
     }
-    if (!changed || this.#tried.has(step.id)) return "stop";
-    this.#tried.add(step.id);
-    return "look-again";
+    if (!hasClusterChanged || this.#retried.has(step.id)) return "stop";
+    this.#retried.add(step.id);
+    return "replan";
   }
 
   /** Allows one retry for streams whose failure may have been temporary. Returns false if there are none. */
-  again(): boolean {
-    const chosen = [...this.failed].filter(([key, { error }]) => passing.has(error.code) && !this.#tried.has(key));
-    for (const [key] of chosen) {
-      this.#tried.add(key);
+  scheduleRetries(): boolean {
+    const retryable = [...this.failed].filter(
+      ([key, { error }]) => transientCodes.has(error.code) && !this.#retried.has(key),
+    );
+    for (const [key] of retryable) {
+      this.#retried.add(key);
       this.failed.delete(key);
       for (const id of this.done) if (id.endsWith(`:${key}`)) this.done.delete(id);
     }
-    return chosen.length > 0;
+    return retryable.length > 0;
   }
 
   /**
-   * Streams whose step was not carried out, because something differed from the plan. This is for a person to check,
+   * Streams whose step was not carried out, because something differed from the plan. This is for the operator to check,
    * and is not a failure.
    */
   get deviations(): readonly Failure[] {

@@ -10,7 +10,7 @@ import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
 
 export interface UsableBackups {
   readonly backups: readonly UsableBackup[];
-  /** Why each of the others does not count, for a person. */
+  /** Why each of the others cannot be used. */
   readonly refused: readonly string[];
 }
 
@@ -19,49 +19,58 @@ export interface UsableBackups {
  * each is read once in the life of the process. Throws CANCELLED.
  */
 export async function usableBackups(
-  found: FoundBackups,
+  candidates: FoundBackups,
   probe: Probe,
   options: ProveBackupsOptions = {},
 ): Promise<UsableBackups> {
-  return selectForCluster(await proveBackups(found, probe, options), probe);
+  return selectForCluster(await proveBackups(candidates, probe, options), probe);
 }
 
 /**
  * Selects the backups that this plan can use, and gives the reasons against the others. A stream of the same name on
  * another cluster is a different stream, and a backup that no server here can restore does not count. Pure.
  */
-export function selectForCluster(
-  { backups, refused, inRepository = [] }: FoundBackups,
-  { servers, takenAt }: Probe,
-): UsableBackups {
-  const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
+export function selectForCluster({ backups, refused, inRepository = [] }: FoundBackups, probe: Probe): UsableBackups {
+  const usable: UsableBackup[] = [];
+  const refusals = [...refused];
+  const versions = runningVersions(probe);
+  for (const directory of backups) {
+    const { backup } = directory;
+    const reason = findIncompatibility(directory, probe, versions);
+    if (reason === null) usable.push(backup);
+    else refusals.push(`${backup.path} (${backup.stream}): ${reason}`);
+  }
+  const isDomainKnown = probe.servers.some(({ domain }) => isKnown(domain));
+  for (const { entry, backup } of inRepository) {
+    const { domain } = splitIdentity(entry.account);
+    if (!isDomainKnown || probe.servers.some((server) => server.domain === domain)) usable.push(backup);
+  }
+  return { backups: usable, refused: refusals };
+}
+
+/** The distinct versions of the servers that respond. */
+function runningVersions({ servers }: Probe): readonly ServerVersion[] {
   const versions = new Map<string, ServerVersion>();
   for (const { version, answers } of servers) {
     const parsed = answers === true && isKnown(version) ? parseServerVersion(version) : undefined;
     if (parsed) versions.set(parsed.text, parsed);
   }
-  const whyNot = ({ cluster, stored, facts }: DirectoryBackup): string | null => {
-    // Only the content of a manifest is looked at.
-    const manifest = stored.manifest ?? (facts && ({ content: facts } as Manifest));
-    if (cluster !== null && here.length > 0 && !here.includes(cluster))
-      return `the backup belongs to cluster ${cluster}`;
-    for (const version of versions.values()) {
-      const refusal = neverRestorable({ ...stored, manifest }, version, Date.parse(takenAt));
-      if (refusal) return `the backup cannot be restored on this cluster: ${refusal.text}`;
-    }
-    return null;
-  };
-  const isDomainKnown = servers.some(({ domain }) => isKnown(domain));
-  const ofDomain = inRepository.filter(({ entry }) => {
-    const { domain } = splitIdentity(entry.account);
-    return !isDomainKnown || servers.some((server) => server.domain === domain);
-  });
-  const judged = backups.map((one) => ({ ...one, why: whyNot(one) }));
-  return {
-    backups: [...judged.filter(({ why }) => why === null), ...ofDomain].map(({ backup }) => backup),
-    refused: [
-      ...refused,
-      ...judged.flatMap(({ backup, why }) => (why === null ? [] : [`${backup.path} (${backup.stream}): ${why}`])),
-    ],
-  };
+  return [...versions.values()];
+}
+
+function findIncompatibility(
+  { cluster, stored, facts }: DirectoryBackup,
+  { servers, takenAt }: Probe,
+  versions: readonly ServerVersion[],
+): string | null {
+  const clusterNames = servers.flatMap((server) => (typeof server.cluster === "string" ? [server.cluster] : []));
+  const isForeign = cluster !== null && clusterNames.length > 0 && !clusterNames.includes(cluster);
+  if (isForeign) return `the backup belongs to cluster ${cluster}`;
+  // `neverRestorable` reads only the `content` of a manifest.
+  const manifest = stored.manifest ?? (facts && ({ content: facts } as Manifest));
+  for (const version of versions) {
+    const refusal = neverRestorable({ ...stored, manifest }, version, Date.parse(takenAt));
+    if (refusal) return `the backup cannot be restored on this cluster: ${refusal.text}`;
+  }
+  return null;
 }

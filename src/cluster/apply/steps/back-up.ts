@@ -21,7 +21,7 @@ export async function backUpFirst(context: StepContext): Promise<CarriedOut> {
       if (event.kind === "progress") context.say(`saved ${countText(event.messages, "message")}`);
     },
   });
-  return made(context, directory, manifest);
+  return describeNewBackup(context, directory, manifest);
 }
 
 /** Saves the messages that a stream without a leader still delivers. Throws what the salvage throws. */
@@ -35,10 +35,10 @@ export async function salvage(context: StepContext): Promise<CarriedOut> {
     signal: context.signal,
     onMessages: (messages) => context.say(`saved ${countText(messages, "message")}`),
   });
-  return made(context, directory, manifest);
+  return describeNewBackup(context, directory, manifest);
 }
 
-function made({ step }: StepContext, path: string, manifest: Manifest): CarriedOut {
+function describeNewBackup({ step }: StepContext, path: string, manifest: Manifest): CarriedOut {
   const { content, times, created } = manifest;
   const { messages, streamLastSequence: lastSeq } = content;
   return {

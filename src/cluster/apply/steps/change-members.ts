@@ -14,9 +14,12 @@ import {
 } from "./step-context.ts";
 
 /** The meta group may be busy with another change of its members. */
-const whileBusy: Patience = { withinMs: 5_000, everyMs: 1_000 };
+const busyRetry: Patience = { withinMs: 5_000, everyMs: 1_000 };
 /** How much later than the first one a server may answer a ping, in ms. */
 const pingMs = 700;
+
+const apiErrorCode = (error: unknown): unknown =>
+  isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
 
 /**
  * Removes a server from the meta group by its peer id, since the leader does not know the names of servers that it has
@@ -27,24 +30,23 @@ export async function executeServerRemoval(context: StepContext): Promise<Carrie
   const { server, peer } = context.step.target;
   if (server === null || peer === null)
     throw new RelightError("INTERNAL", `step ${context.step.id} does not specify a server`);
-  const answers = await pingServers(context.system, { longestMs: pingMs });
-  if (isUnknown(answers)) throw outdatedStepError("the servers stopped responding to system account requests");
-  if (answers.some((answer) => answer.server.name === server))
+  const pingResponses = await pingServers(context.system, { longestMs: pingMs });
+  if (isUnknown(pingResponses)) throw outdatedStepError("the servers stopped responding to system account requests");
+  if (pingResponses.some((answer) => answer.server.name === server))
     throw outdatedStepError(`cannot remove ${server}: the server is still responding`);
   const body = context.view.rules.removesByPeerId ? { peer: "", peer_id: peer } : { peer: server };
-  const codeOf = (error: unknown): unknown => (isRelightError(error, "API_ERROR") ? error.context.errCode : undefined);
-  const isBusy = (error: unknown): boolean => codeOf(error) === ApiErrorCode.memberChangeInProgress;
+  const isBusy = (error: unknown): boolean => apiErrorCode(error) === ApiErrorCode.memberChangeInProgress;
   try {
     const answer = await retry(
       context,
-      whileBusy,
+      busyRetry,
       () => sendStepRequest(systemApi(context), "SERVER.REMOVE", body),
       isBusy,
     );
-    return { evidence: [`${server} did not respond to a ping (responding servers: ${answers.length})`, answer] };
+    return { evidence: [`${server} did not respond to a ping (responding servers: ${pingResponses.length})`, answer] };
   } catch (error) {
     // An earlier request took effect although it was not answered.
-    if (codeOf(error) === ApiErrorCode.notAMember)
+    if (apiErrorCode(error) === ApiErrorCode.notAMember)
       return { evidence: [`${server} is no longer a member of the meta group`] };
     throw error;
   }
@@ -62,14 +64,15 @@ export async function removePeer(context: StepContext): Promise<CarriedOut> {
       evidence: [await sendStepRequest(api, `STREAM.PEER.REMOVE.${streamOf(context)}`, { peer: server ?? peer })],
     };
   } catch (error) {
-    const code = isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
-    const dropped = code === ApiErrorCode.peerRemapFailed && context.view.rules.streamPeerRemoveDropsAnyway;
-    if (!dropped || context.step.verify.done !== "peer-dropped") throw error;
+    const wasDroppedAnyway =
+      apiErrorCode(error) === ApiErrorCode.peerRemapFailed && context.view.rules.streamPeerRemoveDropsAnyway;
+    const needsReplacement = context.step.verify.done !== "peer-dropped";
+    if (!wasDroppedAnyway || needsReplacement) throw error;
     return { evidence: ["no replacement server is available yet"] };
   }
 }
 
-/** Moves everything off a living server (2.15). */
+/** Moves everything off a running server (2.15). */
 export async function evacuate(context: StepContext): Promise<CarriedOut> {
   const { peer } = context.step.target;
   return { evidence: [await sendStepRequest(systemApi(context), "SERVER.EVACUATE", { peer: "", peer_id: peer })] };
@@ -82,19 +85,19 @@ export async function evacuate(context: StepContext): Promise<CarriedOut> {
 export async function rescueMeta({ system, step }: StepContext): Promise<CarriedOut> {
   const { quorumNeeded } = step.arguments;
   if (quorumNeeded === null) throw new RelightError("INTERNAL", `step ${step.id} does not specify a quorum size`);
-  const said: string[] = [];
-  let done = 0;
+  const responses: string[] = [];
+  let acceptedCount = 0;
   const body = JSON.stringify({ quorum_needed: quorumNeeded });
   const replies = await system.requestMany("$JS.API.META.RESCUE", body, { strategy: "timer", maxWait: 2_000 });
   for await (const reply of replies) {
     const answer = reply.json<{ server?: string; new_quorum?: number; error?: { description?: string } }>();
     if (answer.error)
-      said.push(`a server rejected the quorum rescue request: ${answer.error.description ?? "no reason given"}`);
+      responses.push(`a server rejected the quorum rescue request: ${answer.error.description ?? "no reason given"}`);
     else {
-      done++;
-      said.push(`${answer.server} lowered its quorum to ${answer.new_quorum}`);
+      acceptedCount++;
+      responses.push(`${answer.server} lowered its quorum to ${answer.new_quorum}`);
     }
   }
-  if (done > 0) return { evidence: said };
-  throw new RelightError("API_ERROR", said.join("; ") || "no server responded to the quorum rescue request");
+  if (acceptedCount > 0) return { evidence: responses };
+  throw new RelightError("API_ERROR", responses.join("; ") || "no server responded to the quorum rescue request");
 }

@@ -1,3 +1,10 @@
+// The "delete-stub" step frees the name of a lost stream so that it can be restored. The stub is whatever holds that
+// name: an empty stream that the cluster created in its place, the remains of an interrupted restore, or an assignment
+// to dead servers.
+//
+// Invariant: a message that is not in the backup is saved before the stub is deleted. Publishers race with this step,
+// so the plan's view is not trusted. The stub is read again, and once more after its publishers are blocked.
+
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { holderOf, isUnopened } from "../../../jetstream/name-holder.ts";
@@ -9,7 +16,7 @@ import { isDamagedMirror } from "../../plan/damaged-mirrors.ts";
 import { isDiscard } from "../../plan/discard-stream.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { originsOfLost } from "../../plan/plan-losses.ts";
-import { isNamedByOperator } from "../../plan/plan-request.ts";
+import { isNamedByOperator, type UsableBackup } from "../../plan/plan-request.ts";
 import { knownOr } from "../../state/known.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
@@ -23,28 +30,32 @@ import {
   streamOf,
 } from "./step-context.ts";
 
-const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE"]);
+/** The errors of a request to a stream whose servers are dead. */
+const noResponseCodes: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE"]);
 
-/**
- * Deletes the remains of a lost stream. What arrived there is saved first, and the restore merges it in. If the
- * stream's servers are dead, the server applies the deletion without answering.
- */
+/** Throws PLAN_OUTDATED if the stub is not what the plan expected, and the errors of the API and the safety backup. */
 export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
-  const stub = await askStub(context);
+  const stream = streamOf(context);
+  const stub = await readStub(context);
   const willBeRestored = !isDiscard(context.step);
-  if (stub.kind === "answered" && !willBeRestored)
-    throw outdatedStepError(`stream ${streamOf(context)} is responding again and was not deleted`);
-  if (stub.kind === "answered" && !isReleasedAsDamaged(context) && mayHaveSomethingNew(context, stub.info))
-    return await saveAndDelete(context, stub.info);
-  const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
-  if (willBeRestored)
-    await keepAtOrigins(api, { name: streamOf(context), sources: livingOrigins(context).map((name) => ({ name })) });
+  if (stub.kind === "answered") {
+    if (!willBeRestored) throw outdatedStepError(`stream ${stream} is responding again and was not deleted`);
+    if (!isReleasedAsDamaged(context) && canHaveNewData(context, stub.info)) {
+      refuseUnexpectedMessages(context, stub.info);
+      return await saveAndDelete(context, stub.info);
+    }
+  }
+  const lastState = stub.kind === "silent" ? stub.text : describeContent(stub.info);
+  if (willBeRestored) {
+    await keepAtOrigins(api, { name: stream, sources: intactOrigins(context).map((name) => ({ name })) });
+  }
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
+  // If the stream's servers are dead, the cluster applies the deletion without responding.
   try {
-    return { evidence: [...seen, await sendStepRequest(api, `STREAM.DELETE.${streamOf(context)}`)] };
+    return { evidence: [lastState, await sendStepRequest(api, `STREAM.DELETE.${stream}`)] };
   } catch (error) {
-    if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [...seen, "the stream was already deleted"] };
+    if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [lastState, "the stream was already deleted"] };
     throw error;
   }
 }
@@ -56,14 +67,18 @@ function isReleasedAsDamaged(context: StepContext): boolean {
   return isDamaged && isLossAllowed(view, step.target.account ?? "", streamOf(context));
 }
 
-/** The living origins in the stream's account. An interest stream drops what it has kept for a deleted copy. */
-function livingOrigins(context: StepContext): string[] {
+/**
+ * The intact streams in the same account that the lost stream mirrors or sources. One with interest retention would
+ * drop the messages that it holds for the lost stream once the stub is deleted.
+ */
+function intactOrigins(context: StepContext): string[] {
   const { step, view } = context;
   const account = step.target.account ?? "";
   const key = stepStreamKey(context);
   return originsOfLost(view, { account, key, health: view.streamsByKey.get(key) ?? null }).flatMap((originKey) => {
     const origin = view.streamsByKey.get(originKey);
-    return origin?.leader && origin.account === account && !origin.remembered?.owed ? origin.name : [];
+    const isIntact = origin?.leader && !origin.remembered?.owed;
+    return isIntact && origin.account === account ? origin.name : [];
   });
 }
 
@@ -72,7 +87,7 @@ type Stub =
   | { readonly kind: "silent"; readonly text: string };
 
 /** Throws if a stream with a leader does not answer: it may hold new messages. */
-async function askStub(context: StepContext): Promise<Stub> {
+async function readStub(context: StepContext): Promise<Stub> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
   const hasLeader = context.view.streamsByKey.get(stepStreamKey(context))?.leader != null;
@@ -83,52 +98,81 @@ async function askStub(context: StepContext): Promise<Stub> {
     return { kind: "answered", info };
   } catch (error) {
     if (!isRelightError(error)) throw error;
-    if (error.code !== "STREAM_NOT_FOUND" && (hasLeader || !silence.has(error.code))) throw error;
+    const isOnDeadServers = !hasLeader && noResponseCodes.has(error.code);
+    if (error.code !== "STREAM_NOT_FOUND" && !isOnDeadServers) throw error;
     return { kind: "silent", text: `the stream did not respond: ${error.message}` };
   }
 }
 
-const heldText = ({ state }: StreamInfo): string =>
+const describeContent = ({ state }: StreamInfo): string =>
   `the stream contained ${state.messages} messages (last sequence ${state.last_seq})`;
 
-/** Whether publishers can have reached the stream. Throws PLAN_OUTDATED if it has messages that the plan does not expect. */
-function mayHaveSomethingNew(context: StepContext, { config, state: { messages }, cluster }: StreamInfo): boolean {
-  const isCutOff = context.step.arguments.lastSeq !== null;
-  if ((isCutOff && isUnopened(holderOf({ config }))) || (messages === 0 && cluster && !cluster.leader)) return false;
-  const isExpected =
-    isCutOff || isNamedByOperator(context.view.request.words, stepStreamKey(context)) || pendingRestoreOf(context);
-  if (messages === 0 || isExpected) return true;
+/** The plan sets `lastSeq` only for the remains of an interrupted restore. It is the end of the restored data. */
+const isInterruptedRestore = ({ step }: StepContext): boolean => step.arguments.lastSeq !== null;
+
+/** False if no publisher can have reached the stub. */
+function canHaveNewData(context: StepContext, { config, state, cluster }: StreamInfo): boolean {
+  const wasNeverOpened = isInterruptedRestore(context) && isUnopened(holderOf({ config }));
+  const isEmptyAndLeaderless = state.messages === 0 && cluster && !cluster.leader;
+  return !wasNeverOpened && !isEmptyAndLeaderless;
+}
+
+/** Messages that nothing explains may mean that someone recreated the stream on purpose. */
+function refuseUnexpectedMessages(context: StepContext, { state: { messages } }: StreamInfo): void {
+  const isRestoreRequested = isNamedByOperator(context.view.request.words, stepStreamKey(context));
+  if (messages === 0 || isInterruptedRestore(context) || isRestoreRequested || pendingRestoreOf(context)) return;
   throw outdatedStepError(
     `expected ${streamOf(context)} to be an empty placeholder stream, but it contains ${messages} messages`,
   );
 }
 
-/** Throws if the stream could not be saved. It takes messages again then. */
+/** Blocks publishers, saves any new data for the restore to merge, and deletes the stub. A failure unblocks it. */
 async function saveAndDelete(context: StepContext, live: StreamInfo): Promise<CarriedOut> {
   const config = withoutAside(live.config);
-  const kept = await RecoverySafety.open(context);
-  const job = { journal: kept, safety: kept.safety, session: accountOf(context) };
+  const journal = await RecoverySafety.open(context);
+  const job = { journal, safety: journal.safety, session: accountOf(context) };
   await saveAndDeleteStream({ signal: context.signal }, job, {
     entry: { config, backups: [] },
     live,
-    isContinued: (await kept.unfinished(config.name)) !== undefined,
-    // A broken cluster may refuse every update. That must not keep the stream from coming back.
+    isContinued: (await journal.unfinished(config.name)) !== undefined,
+    // A broken cluster may refuse every update. That must not prevent the restore.
     mayGoUnblocked: true,
-    isWorthSaving: (blocked) => hasSomethingNew(context, blocked),
+    isWorthSaving: (blocked) => hasNewMessages(context, blocked) || hasNewConsumers(context, blocked),
   });
-  if (config.mirror && !kept.hasNoted) await kept.end(config.name).then(() => kept.close());
-  return { evidence: [...(kept.evidence.length > 0 ? kept.evidence : [heldText(live)]), "the stream was deleted"] };
+  // A mirror with nothing to merge is restored from its backup alone, so no merge would close its journal entry.
+  if (config.mirror && !journal.hasNoted) {
+    await journal.end(config.name);
+    await journal.close();
+  }
+  const evidence = journal.evidence.length > 0 ? journal.evidence : [describeContent(live)];
+  return { evidence: [...evidence, "the stream was deleted"] };
 }
 
-/** Whether a stub has messages that the backup lacks, or consumers that were made since the loss. */
-function hasSomethingNew(context: StepContext, { state }: StreamInfo): boolean {
-  const { step, view } = context;
-  const { lastSeq } = step.arguments;
-  const health = view.streamsByKey.get(stepStreamKey(context));
-  const backup = view.backups.get(streamOf(context))?.find(({ path }) => path === step.givesUp[0]?.backup?.backup);
-  const isOld = Date.parse(state.last_ts) <= Date.parse(backup?.trace?.lastTime ?? "");
-  if (state.messages > 0 && !(lastSeq !== null && state.last_seq <= lastSeq && isOld)) return true;
+/** The backup that the stream will be restored from. */
+function plannedBackup(context: StepContext): UsableBackup | undefined {
+  const plannedPath = context.step.givesUp[0]?.backup?.backup;
+  return context.view.backups.get(streamOf(context))?.find(({ path }) => path === plannedPath);
+}
+
+/**
+ * Whether the stub has messages that the backup lacks. Only an interrupted restore can have left any others. Sequences
+ * alone do not prove that: if a restore of 500 messages stopped at 300, a new message gets sequence 301.
+ */
+function hasNewMessages(context: StepContext, { state }: StreamInfo): boolean {
+  const { lastSeq } = context.step.arguments;
+  const backupLastTime = plannedBackup(context)?.trace?.lastTime ?? "";
+  const isWithinBackupSequences = lastSeq !== null && state.last_seq <= lastSeq;
+  const isWithinBackupTime = Date.parse(state.last_ts) <= Date.parse(backupLastTime);
+  const hasOnlyRestoredMessages = isWithinBackupSequences && isWithinBackupTime;
+  return state.messages > 0 && !hasOnlyRestoredMessages;
+}
+
+/** Whether the stub has consumers that were created after the loss. */
+function hasNewConsumers(context: StepContext, { state }: StreamInfo): boolean {
+  const health = context.view.streamsByKey.get(stepStreamKey(context));
+  const backup = plannedBackup(context);
   if (!health?.seen || !backup) return false;
-  const seen = knownOr(health.seen.consumers, null);
-  return (seen !== null && state.consumer_count > seen.length) || newConsumers(health, backup).length > 0;
+  const probedConsumers = knownOr(health.seen.consumers, null);
+  const wasAddedSinceProbe = probedConsumers !== null && state.consumer_count > probedConsumers.length;
+  return wasAddedSinceProbe || newConsumers(health, backup).length > 0;
 }

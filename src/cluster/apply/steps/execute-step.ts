@@ -11,9 +11,9 @@ import { restoreLost } from "./restore-lost.ts";
 import { accountOf, type CarriedOut, type StepContext, sendStepRequest, streamOf, systemApi } from "./step-context.ts";
 import { wakeCopy } from "./wake-copy.ts";
 
-type Carrier = (context: StepContext) => Promise<CarriedOut>;
+type StepHandler = (context: StepContext) => Promise<CarriedOut>;
 
-const carriers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, Carrier>> = {
+const handlers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, StepHandler>> = {
   "back-up-first": backUpFirst,
   salvage,
   "peer-remove": (context) =>
@@ -39,7 +39,7 @@ export function executeStep(context: StepContext): Promise<CarriedOut> {
   if (kind === "wait" || kind === "ask" || kind === "add-node") {
     throw new RelightError("INTERNAL", `step ${id} cannot be run automatically`);
   }
-  return carriers[kind](context);
+  return handlers[kind](context);
 }
 
 /** Changes a stream's number of replicas. Keeps the rest of its present configuration. */
@@ -50,15 +50,16 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   if (replicas === null) throw new RelightError("INTERNAL", `step ${context.step.id} does not specify a replica count`);
   const info = await api.streamInfo(stream);
   const { config } = info;
-  const had = config.num_replicas ?? 1;
+  const previousReplicas = config.num_replicas ?? 1;
   const answer = await sendStepRequest(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
-  const mayStop =
-    had === 1 &&
+  // On some versions, scaling up from one replica silently stops the stream's mirror or sources.
+  const mayStallCopying =
+    previousReplicas === 1 &&
     replicas > 1 &&
     configuredOrigins(config).length > 0 &&
     versionRules(api.serverVersion).scaleUpStopsCopies;
-  const woken = mayStop ? await wakeCopy(context, info) : undefined;
-  return { ...woken, evidence: [`previous num_replicas: ${had}`, answer, ...(woken?.evidence ?? [])] };
+  const restart = mayStallCopying ? await wakeCopy(context, info) : undefined;
+  return { ...restart, evidence: [`previous num_replicas: ${previousReplicas}`, answer, ...(restart?.evidence ?? [])] };
 }
 
 /**

@@ -1,7 +1,7 @@
 import { readBackup } from "../../../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../../../errors.ts";
 import type { ArchiveFacts } from "../../../formats/directory/archive-facts.ts";
-import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/set-aside-config.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { RestoredState } from "../../../repository/restores/restore-records.ts";
@@ -11,6 +11,7 @@ import { SafetyBackups, type SafetyStore } from "../../../restore/journal/safety
 import { placeText, type SavedStream } from "../../../restore/journal/safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import type { SwapSafety } from "../../../restore/swap/swap-safety.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
 import { directorySources } from "../../../source/directory-source.ts";
 import { countText } from "../../../text/text.ts";
 import { originStreamKeys } from "../../plan/view.ts";
@@ -19,23 +20,27 @@ import { warningMark } from "../recovery-request.ts";
 import { accountOf, pendingRestoreOf, type StepContext, stepBackupPath, stepStreamKey } from "./step-context.ts";
 
 /** A smaller stream is saved once, while it is blocked. That takes less time than two snapshots. */
-const largeBytes = 8 * 1024 * 1024;
+const saveAheadBytes = 8 * 1024 * 1024;
 
 /**
- * Keeps what one step of a recovery deletes: as a held snapshot, or in a directory if no repository can be written. The
- * planner of clusters reads only the ledger, so the stream's pending restore there names both.
+ * The safety backups and the swap journal of one recovery step.
+ *
+ * Before a swap deletes a stream, it saves the stream and records that in a journal. This class saves to a held
+ * snapshot in the repository, and falls back to a local directory: a failing repository must not keep a stream down.
+ * Journal calls are forwarded to the repository's journal, if there is one. Each backup is also recorded with the
+ * stream's pending restore in the ledger, because the cluster planner reads only the ledger.
  */
 export class RecoverySafety implements SwapSafety, SwapJournal {
-  /** What a person should know afterwards, as evidence of the step. */
+  /** Lines for the step's result. */
   readonly evidence: string[] = [];
   readonly journal: SwapJournal = this;
   readonly safety: SafetyBackups;
   readonly #context: StepContext;
-  readonly #inRepository: SwapJournal | undefined;
-  /** Those of this step. The plan knows only the ones before. */
+  readonly #repositoryJournal: SwapJournal | undefined;
+  /** The backups that this step has made. The plan's copy of the ledger lists only earlier ones. */
   readonly #directories: string[] = [];
-  /** A repository that fails is no reason to leave a stream down. */
-  #failure: RelightError | undefined;
+  /** The repository's first error. Later backups go straight to a directory. */
+  #repositoryError: RelightError | undefined;
   #hasNoted = false;
 
   private constructor(context: StepContext, repository: Repository | undefined, journal: SwapJournal | undefined) {
@@ -43,12 +48,15 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     const { tool } = context;
     const place = { take: async () => stepBackupPath(context, "meanwhile"), release: async () => {} };
     const directories = inDirectories(session, { tool, place, unlistedConsumers: true });
-    const snapshots = repository ? [this.#untilFailure(inRepository(session, { repository, tool }))] : [];
+    const snapshots = repository ? [this.#skipAfterFailure(inRepository(session, { repository, tool }))] : [];
     this.#context = context;
-    this.#inRepository = journal;
+    this.#repositoryJournal = journal;
     this.safety = new SafetyBackups([...snapshots, directories], {
-      passesOver: (error) => Boolean(this.#fail(error)),
-      isWorthSavingAhead: ({ state }) => state.bytes > largeBytes && !this.#failure,
+      passesOver: (error) => {
+        this.#recordFailure(error);
+        return true;
+      },
+      isWorthSavingAhead: ({ state }) => state.bytes > saveAheadBytes && !this.#repositoryError,
     });
   }
 
@@ -58,16 +66,16 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     return new RecoverySafety(context, opened?.repository, opened?.journal);
   }
 
-  /** Whether the ledger names saved messages that the restore has to take in. */
+  /** Whether the ledger names saved messages that the restore must merge. */
   get hasNoted(): boolean {
     return this.#hasNoted || pendingRestoreOf(this.#context)?.snapshot !== undefined;
   }
 
-  /** Throws BACKUP_NOT_FOUND if saved messages are out of reach. */
+  /** All safety backups that still have to be merged, oldest first. Throws BACKUP_NOT_FOUND if one is inaccessible. */
   async unfinished(stream: string): Promise<UnfinishedMerge | undefined> {
     const pending = pendingRestoreOf(this.#context);
-    const noted = await this.#inRepository?.unfinished(stream);
-    if (pending?.snapshot !== undefined && !this.#inRepository) {
+    const journalEntry = await this.#repositoryJournal?.unfinished(stream);
+    if (pending?.snapshot !== undefined && !this.#repositoryJournal) {
       throw new RelightError(
         "BACKUP_NOT_FOUND",
         `cannot access snapshot ${pending.snapshot}, which contains the newest messages of ${stream}`,
@@ -77,61 +85,58 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
       );
     }
     const directories = [...(pending?.meanwhile ?? []).map(({ backup }) => backup), ...this.#directories];
-    if (directories.length === 0) return noted;
+    if (directories.length === 0) return journalEntry;
     const stored = await Promise.all(directories.map((directory) => readBackup(directory)));
-    const saved = await Array.fromAsync(
-      [...(noted?.saved ?? []), ...directorySources(stored.flat())],
-      async (source) => {
-        const { config, facts } = await source.describe();
-        return { source, config, time: Date.parse(facts.lastTime ?? "") || 0 };
-      },
-    );
-    saved.sort((a, b) => a.time - b.time);
-    const config = withoutAside((saved.at(-1) as (typeof saved)[number]).config);
-    return { since: pending?.since ?? "", config, backups: [], ...noted, saved: saved.map(({ source }) => source) };
+    const backups = await describeInOrder([...(journalEntry?.saved ?? []), ...directorySources(stored.flat())]);
+    const newest = backups.at(-1) as DescribedBackup;
+    const defaults = { since: pending?.since ?? "", config: withoutAside(newest.config), backups: [] };
+    return { ...defaults, ...journalEntry, saved: backups.map(({ source }) => source) };
   }
 
   async hasNews(stream: string): Promise<boolean> {
-    return (await this.#inRepository?.hasNews(stream)) ?? false;
+    return (await this.#repositoryJournal?.hasNews(stream)) ?? false;
   }
 
   lastRestore(stream: string): RestoredState | undefined {
-    return this.#inRepository?.lastRestore(stream);
+    return this.#repositoryJournal?.lastRestore(stream);
   }
 
   async begin(swaps: readonly BegunSwap[]): Promise<void> {
-    await this.#inRepository?.begin(swaps).catch((error: unknown) => this.#fail(asRelightError(error)));
+    await this.#repositoryJournal?.begin(swaps).catch((error: unknown) => this.#recordFailure(asRelightError(error)));
   }
 
   async noteSaved(swap: BegunSwap, saved: SavedStream): Promise<void> {
     const { place, messages, streamLastSequence: lastSeq } = saved;
     const { target } = this.#context.step;
-    if ("snapshot" in place) await this.#inRepository?.noteSaved(swap, saved);
-    else if (this.#directories.includes(place.directory)) return;
-    else this.#directories.push(place.directory);
+    if ("snapshot" in place) {
+      await this.#repositoryJournal?.noteSaved(swap, saved);
+    } else {
+      if (this.#directories.includes(place.directory)) return;
+      this.#directories.push(place.directory);
+    }
     const { config, facts } = await saved.source.describe();
-    const isMerged = !config.mirror || followsBackup(this.#context, facts);
-    if (isMerged) {
+    const willBeMerged = !config.mirror || followsBackup(this.#context, facts);
+    if (willBeMerged) {
       this.#hasNoted = true;
-      const held = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
+      const content = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
       await this.#context.note((ledger) =>
         "snapshot" in place
           ? withSnapshot(ledger, target, place.snapshot)
-          : withMeanwhile(ledger, target, { backup: place.directory, ...held }),
+          : withMeanwhile(ledger, target, { backup: place.directory, ...content }),
       );
     }
     const text = `saved ${countText(messages, "existing message")} to ${placeText(place)}`;
     this.evidence.push(
-      isMerged || messages === 0 ? text : `${warningMark}${text} (not included in the restored stream)`,
+      willBeMerged || messages === 0 ? text : `${warningMark}${text} (not included in the restored stream)`,
     );
   }
 
   async noteComplete(swap: BegunSwap, info: StreamInfo): Promise<void> {
-    if (!this.#failure) await this.#inRepository?.noteComplete(swap, info);
+    if (!this.#repositoryError) await this.#repositoryJournal?.noteComplete(swap, info);
   }
 
   savedTimes(stream: string): readonly string[] {
-    return this.#inRepository?.savedTimes(stream) ?? [];
+    return this.#repositoryJournal?.savedTimes(stream) ?? [];
   }
 
   wayBack(): undefined {}
@@ -141,23 +146,39 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
   }
 
   async end(stream: string): Promise<void> {
-    await this.#inRepository?.end(stream);
+    await this.#repositoryJournal?.end(stream);
   }
 
   async close(): Promise<void> {
-    await this.#inRepository?.close();
+    await this.#repositoryJournal?.close();
   }
 
-  #untilFailure(store: SafetyStore): SafetyStore {
-    return { ...store, save: (...given) => (this.#failure ? Promise.reject(this.#failure) : store.save(...given)) };
+  #skipAfterFailure(store: SafetyStore): SafetyStore {
+    return {
+      ...store,
+      save: (...args) => (this.#repositoryError ? Promise.reject(this.#repositoryError) : store.save(...args)),
+    };
   }
 
-  #fail(error: RelightError): RelightError {
-    if (!this.#failure)
+  #recordFailure(error: RelightError): void {
+    if (!this.#repositoryError)
       this.evidence.push(`${warningMark}failed to save a safety backup to the repository: ${error.message}`);
-    this.#failure ??= error;
-    return error;
+    this.#repositoryError ??= error;
   }
+}
+
+interface DescribedBackup {
+  readonly source: BackupSource;
+  readonly config: StreamConfig;
+  readonly lastMessageMs: number;
+}
+
+async function describeInOrder(sources: readonly BackupSource[]): Promise<readonly DescribedBackup[]> {
+  const backups = await Array.fromAsync(sources, async (source) => {
+    const { config, facts } = await source.describe();
+    return { source, config, lastMessageMs: Date.parse(facts.lastTime ?? "") || 0 };
+  });
+  return backups.sort((a, b) => a.lastMessageMs - b.lastMessageMs);
 }
 
 /**
@@ -170,5 +191,7 @@ function followsBackup(context: StepContext, { messages, firstSequence, firstTim
   const health = view.streamsByKey.get(stepStreamKey(context));
   const isOriginLost = (health ? originStreamKeys(health) : []).some((key) => view.memory.get(key)?.owed != null);
   if (!backup || messages === 0 || step.arguments.newer === "keep" || isOriginLost) return false;
-  return firstSequence > backup.lastSeq || Date.parse(firstTime ?? "") <= Date.parse(backup.takenAt);
+  const startsAfterBackup = firstSequence > backup.lastSeq;
+  const overlapsBackup = Date.parse(firstTime ?? "") <= Date.parse(backup.takenAt);
+  return startsAfterBackup || overlapsBackup;
 }

@@ -28,29 +28,29 @@ export interface StepContext extends Context {
   readonly account: Session | undefined;
   /** The directory for backups that the step makes. */
   readonly newBackups: string;
-  /** The backup that a step names, with the others of its stream that belong in it, oldest first. */
+  /** Opens the backup at `path` and the other backups that must be merged with it, oldest first. */
   readonly sourcesAt?: ((path: string, stream: string) => Promise<BackupSource[]>) | undefined;
   /** The repository for safety snapshots, with its journal of the account. Undefined: there is none. */
   readonly snapshots?: (() => Promise<{ readonly repository: Repository; readonly journal: SwapJournal }>) | undefined;
   readonly tool: string;
-  /** For the streams that are restored. The plan chooses the rest. */
+  /** The operator's restore options. The plan's own choices take precedence. */
   readonly choices?: Partial<Choices> | undefined;
   /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
   readonly restored?: Map<string, number> | undefined;
-  /** The same of another account, and its session. */
+  /** Returns `restored` for another account. */
   readonly restoredIn?: ((account: string) => ReadonlyMap<string, number> | undefined) | undefined;
   readonly sessionOf?: ((account: string) => Session | undefined) | undefined;
   /** Records the account's restores in the repository. */
   readonly restoreLog?: RestoreLog | undefined;
-  /** Gets the restores whose workers the recovery awaits at its end, each under the key of its stream. */
+  /** Collects the restores whose consumers' clients must reconnect. The recovery waits for them at its end. */
   readonly watched?: StreamRestoreResult[] | undefined;
   /** The account's state before this group of steps began. */
   readonly target?: (() => Promise<RestoreTarget>) | undefined;
-  /** Records facts in the ledger before a step makes them invisible to the next run. */
+  /** Updates the ledger durably. Call it before a change that the next run could not otherwise reconstruct. */
   readonly note: (change: (ledger: Ledger) => Ledger) => Promise<unknown>;
-  /** Reports progress to a person. */
+  /** Reports progress. */
   readonly say: (text: string) => void;
-  /** Tells a person at once what the step is about to do to applications. */
+  /** Warns the operator, in advance, of an effect on applications. */
   readonly warn?: ((text: string) => void) | undefined;
 }
 
@@ -59,14 +59,14 @@ export interface CarriedOut {
   readonly evidence: readonly string[];
   /** Backups that the step made. */
   readonly backups?: readonly UsableBackup[];
-  /** What a person has to see to, although no later plan shows it. */
+  /** Manual follow-up work that no later plan would show. */
   readonly checks?: readonly ManualCheck[];
-  /** Of a restore. */
+  /** Set by a restore: what it recovered, and what is still lost. */
   readonly loss?: RestoredLoss | undefined;
 }
 
 /** How long to wait for an answer, in ms. A request without an answer may still have taken effect. */
-const answerMs = 4_000;
+const responseTimeoutMs = 4_000;
 
 /**
  * Sends one JetStream API request. A missing answer is not an error, since the next probe shows whether the request
@@ -74,12 +74,13 @@ const answerMs = 4_000;
  */
 export async function sendStepRequest(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
   try {
-    await api.request(subject, body, { timeoutMs: answerMs });
+    await api.request(subject, body, { timeoutMs: responseTimeoutMs });
     return `${api.prefix}.${subject} succeeded`;
   } catch (error) {
-    const unknown = error instanceof RelightError && (error.code === "TIMEOUT" || error.code === "CONNECTION_LOST");
-    if (!unknown || api.connection.isClosed()) throw error;
-    return `${api.prefix}.${subject} timed out after ${answerMs / 1000} s; the next probe will check the result`;
+    const isOutcomeUnknown =
+      error instanceof RelightError && (error.code === "TIMEOUT" || error.code === "CONNECTION_LOST");
+    if (!isOutcomeUnknown || api.connection.isClosed()) throw error;
+    return `${api.prefix}.${subject} timed out after ${responseTimeoutMs / 1000} s; the next probe will check the result`;
   }
 }
 
@@ -101,12 +102,12 @@ export function streamOf({ step }: StepContext): string {
 }
 
 /** The directory for a new backup. Each has its own, because an older backup may be the better copy. */
-export function stepBackupPath(context: StepContext, what: string = context.step.kind): string {
+export function stepBackupPath(context: StepContext, purpose: string = context.step.kind): string {
   const time = timestamp(context).replace(/[-:]|\.\d+/g, "");
-  const path = join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
-  let free = path;
-  for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;
-  return free;
+  const path = join(context.newBackups, `${streamOf(context)}.${purpose}-${time}`);
+  let unusedPath = path;
+  for (let count = 2; existsSync(unusedPath); count++) unusedPath = `${path}-${count}`;
+  return unusedPath;
 }
 
 /** "APP/ORDERS": the step's stream. */

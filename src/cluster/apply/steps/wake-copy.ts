@@ -7,12 +7,12 @@ import { awaitQuorum, mergeWait, replicasBehind } from "../../../restore/plan/re
 import { accountOf, type CarriedOut, type StepContext, sendStepRequest, stepStreamKey } from "./step-context.ts";
 
 /**
- * Gives a copy a new leader, because new replicas can stop it without a sign.
- * A person decides instead if a new leader could lack or repeat messages. Never throws.
+ * Restarts a stream's mirror or sources with a leader election, because a scale-up can stall them silently. If a new
+ * leader could miss or duplicate messages, returns a manual check instead. Never throws.
  */
 export async function wakeCopy(context: StepContext, before: StreamInfo): Promise<CarriedOut> {
   const { name } = before.config;
-  const leave = (obstacle: string): CarriedOut => {
+  const leaveToOperator = (obstacle: string): CarriedOut => {
     const stepDown = shellCommand`nats stream cluster step-down ${name}`;
     const text =
       `${stepStreamKey(context)} may have stopped mirroring or sourcing after it was scaled up. Leader step-down was ` +
@@ -22,11 +22,11 @@ export async function wakeCopy(context: StepContext, before: StreamInfo): Promis
   };
   try {
     const obstacle = await obstacleToNewLeader(context, before);
-    if (obstacle !== undefined) return leave(obstacle);
+    if (obstacle !== undefined) return leaveToOperator(obstacle);
     const answer = await sendStepRequest(accountOf(context).api, `STREAM.LEADER.STEPDOWN.${name}`);
     return { evidence: [`${answer} (a new leader resumes mirroring or sourcing, which can stall after a scale-up)`] };
   } catch (error) {
-    return leave(asRelightError(error).message);
+    return leaveToOperator(asRelightError(error).message);
   }
 }
 

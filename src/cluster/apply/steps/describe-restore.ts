@@ -1,0 +1,81 @@
+// Turns the restore engine's result into a step's evidence, manual checks and loss report.
+
+import { RelightError } from "../../../errors.ts";
+import { deliveryLines, moveText } from "../../../restore/merge/report/move-lines.ts";
+import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
+import { notesWithFaults } from "../../../restore/plan/fault.ts";
+import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
+import { addressLines } from "../../../restore/plan/stream-address.ts";
+import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
+import { countText } from "../../../text/text.ts";
+import type { ManualCheck } from "../../state/ledger.ts";
+import type { RestoredLoss } from "../recovery-losses.ts";
+import { warningMark } from "../recovery-request.ts";
+import { type StepContext, stepStreamKey } from "./step-context.ts";
+
+/** Manual checks for problems that no later plan shows, such as a client that has not reconnected. Pure. */
+export function faultChecks(key: string, result: StreamRestoreResult | undefined): readonly ManualCheck[] {
+  const { faults = [] } = result?.status === "restored" ? result.done.outcome : {};
+  return faults.map(({ text, hint }, index) => ({
+    step: `ask:fault-${index + 1}:${key}`,
+    text: `${key}: ${text}`,
+    hint,
+  }));
+}
+
+export function describeRestoredLoss(
+  context: StepContext,
+  result: StreamRestoreResult | undefined,
+  sources: readonly BackupSource[],
+): RestoredLoss | undefined {
+  if (!result?.lossReport || !result.plan) return undefined;
+  const { config, merge } = result.plan;
+  // If the stream was rolled back, as by a power cut, its later backups have none of the lost messages.
+  const wasRolledBack = context.view.memory.get(stepStreamKey(context))?.loss !== undefined;
+  const usedLaterBackups = sources.length > 1 && !wasRolledBack;
+  const isRefilled = configuredOrigins(config).length > 0 || Boolean(merge?.fromCopies.length) || usedLaterBackups;
+  // If the live stream continued its sequence numbers, they show how many messages came after the backup.
+  const isCounted = merge?.found === "continued" && merge.returning.messages > 0;
+  return { report: result.lossReport, isRefilled, knowsGap: Boolean(config.mirror || config.sealed) || isCounted };
+}
+
+/** Throws the error of a restore that has failed. */
+export function restoreEvidenceOrThrow(result: StreamRestoreResult | undefined, backup: string): readonly string[] {
+  const keys = result && "done" in result ? result.done?.keys : undefined;
+  // A key that was written during the merge has a newer value, which stays.
+  if (keys?.left.every(({ outcome }) => outcome === "changed")) {
+    const text = `restored ${countText(keys.broughtBack, "value")} and kept the bucket's existing values`;
+    return [text, ...(result?.plan?.warnings ?? [])].map((line) => warningMark + line);
+  }
+  if (result?.status === "failed" || result?.status === "refused") throw result.error;
+  if (result?.status === "skipped") return [`the stream already contains all messages from ${backup}`];
+  if (result?.status !== "restored") throw new RelightError("RESTORE_FAILED", `failed to restore ${backup}`);
+  const { merge, warnings, changes } = result.plan;
+  const { outcome, seconds, info } = result.done;
+  const { messages, last_seq } = info.state;
+  const matchingConsumers = outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
+  return [
+    `restored ${countText(messages, "message")} (last sequence ${last_seq}) from ${backup} in ${seconds.toFixed(1)} s`,
+    ...addressLines([result.plan]),
+    merge
+      ? warningMark + mergedText(merge, messages)
+      : `${matchingConsumers} of ${outcome.consumers.length} consumer positions match the backup`,
+    ...(merge?.moved?.moves ?? []).map(
+      (move) => warningMark + [`${moveText(move)}.`, ...deliveryLines(move)].join(" "),
+    ),
+    ...notesWithFaults(outcome),
+    // The number of replicas is changed only until the next step.
+    ...[...warnings, ...changes.filter((text) => !/replicas/.test(text))].map((text) => warningMark + text),
+  ];
+}
+
+function mergedText({ renumbered, removedAgain, fromCopies }: MergePlan, messages: number): string {
+  const removedByLimits = removedAgain.reduce((sum, removal) => sum + removal.messages, 0);
+  return [
+    `merged the backup with newer data (${countText(messages, "message")} in total)`,
+    ...fromCopies.map((copy) => `Recovered ${countText(copy.messages, "message")} from ${copy.stream}`),
+    ...(renumbered ? [`Renumbered ${countText(renumbered.messages, "newer message")}`] : []),
+    ...(removedByLimits > 0 ? [`Stream limits removed ${countText(removedByLimits, "old message")}`] : []),
+  ].join(". ");
+}
