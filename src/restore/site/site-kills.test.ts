@@ -131,6 +131,6 @@ it(
     await story.run(0, "restore", "latest", "--yes", ...through(0));
     await story.run(0, "backup", ...through(1));
     const { stdout } = await story.run(0, "snapshots", ...story.repository);
-    assert.match(stdout, /RESTORE SHOP\/ORDERS at .* from its state as of [^,]*$/m);
+    assert.match(stdout, /RESTORE SHOP\/ORDERS at .* from the backup as of [^,]*$/m);
   },
 );
